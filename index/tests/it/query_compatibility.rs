@@ -43,7 +43,7 @@ fn the_published_tables_are_these() {
     assert!(
         tables == expected,
         "docs/query-compatibility.md differs from the rows of the test; run \
-         `UPDATE_DOCS=1 cargo test -p aeterna-index --test it published` and review the change"
+         `UPDATE_DOCS=1 cargo test -p aeterna-index --test index published` and review the change"
     );
 }
 
