@@ -21,6 +21,7 @@ pub static PAGES: &[Page] = pages![
     "chaos-report-copies"
     "chaos-report"
     "chaos"
+    "cluster-internals"
     "cluster"
     "configuration"
     "decisions/0001-own-trigram-lists"

@@ -18,7 +18,6 @@ const BEGIN: &str = "<!-- written by `cargo xtask bench`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench`: end -->";
 const OURS: &str = "Aeterna";
 
-/// Writes the document and its plot.
 pub(super) fn write(run: &Run) -> Result<()> {
     let root = paths::workspace()?;
     let document = root.join(DOCUMENT);
@@ -102,7 +101,7 @@ fn machine(text: &mut String, run: &Run) -> Result<()> {
     }
     writeln!(text, "\n| program | command |\n|---|---|")?;
     for (name, command) in &run.commands {
-        writeln!(text, "| {name} | `{}` |", command.replace('|', "\\|"))?;
+        writeln!(text, "| {name} | {} |", code(command))?;
     }
     Ok(())
 }
@@ -111,7 +110,7 @@ fn indexing(text: &mut String, run: &Run) -> Result<()> {
     writeln!(text, "\n## Indexing\n")?;
     writeln!(
         text,
-        "| | wall s | CPU s | peak memory | index ÷ corpus | beside it | Zoekt's wall ÷ this |\n|---|---|---|---|---|---|---|"
+        "| | wall s | CPU s | peak memory | index ÷ corpus | other files | speed ÷ Zoekt's |\n|---|---|---|---|---|---|---|"
     )?;
     for row in &run.indexing {
         let beside: Vec<String> =
@@ -145,11 +144,11 @@ fn serving(text: &mut String, run: &Run) -> Result<()> {
     writeln!(text, "\n## Memory of the servers\n")?;
     writeln!(
         text,
-        "Own memory leaves out pages of mapped files, which the system may take back at any time.\n"
+        "Own memory excludes pages of mapped files, which the system can reclaim at any time.\n"
     )?;
     writeln!(
         text,
-        "| | own, started | own, after all searches | resident, after all searches |\n|---|---|---|---|"
+        "| | own, after the start | own, after all searches | resident, after all searches |\n|---|---|---|---|"
     )?;
     for row in &run.serving {
         let searched = row.searched.unwrap_or(row.started);
@@ -169,18 +168,16 @@ fn latencies(text: &mut String, run: &Run) -> Result<()> {
     writeln!(text, "\n## Searching\n")?;
     writeln!(
         text,
-        "Milliseconds until the last byte of the answer: over HTTP for servers, of the whole process for ripgrep and \
-         csearch, which count lines and print no text. A first page has 50 files with their lines and one line of \
-         context. The better of the repetitions. Files read in vain have the trigrams of a pattern, but no match: their \
-         mean and maximum.\n"
+        "Times are in milliseconds, from the fastest repetition. A first page has 50 files with their lines and one line of \
+         context. False candidates are files that were read but have no match: their mean and maximum per search.\n"
     )?;
-    writeln!(text, "![Latencies](benchmarks.svg)")?;
+    writeln!(text, "![Latencies](benchmarks.svg)\n")?;
+    writeln!(
+        text,
+        "| patterns, results | engine | searches | p50 | p95 | p99 | max | mean | p50, p95 ÷ Zoekt's | false candidates |"
+    )?;
+    writeln!(text, "|---|---|---|---|---|---|---|---|---|---|")?;
     for (set, want) in groups(&run.latencies) {
-        writeln!(text, "\n### {set}, {want}\n")?;
-        writeln!(
-            text,
-            "| | searches | p50 | p95 | p99 | max | mean | p50, p95 ÷ Zoekt's | read in vain | slowest |\n|---|---|---|---|---|---|---|---|---|---|"
-        )?;
         let group = |row: &&Latency| row.set == set && row.want == want;
         let zoekt = run.latencies.iter().filter(group).find(|row| row.engine == "Zoekt");
         for row in run.latencies.iter().filter(group) {
@@ -192,32 +189,28 @@ fn latencies(text: &mut String, run: &Run) -> Result<()> {
                     ratio(times.p95, zoekt.times.p95)
                 )
             });
-            let slowest = row.slowest.first().map_or(String::new(), |(pattern, _)| code(pattern));
             let in_vain =
                 row.in_vain.map_or("—".to_owned(), |(mean, most)| format!("{mean:.1}, {most}"));
             writeln!(
                 text,
-                "| {} | {} | {:.1} | {:.1} | {:.1} | {:.1} | {:.1} | {against} | {in_vain} | {slowest} |",
+                "| {set}, {want} | {} | {} | {:.1} | {:.1} | {:.1} | {:.1} | {:.1} | {against} | {in_vain} |",
                 row.engine, times.count, times.p50, times.p95, times.p99, times.max, times.mean
             )?;
         }
     }
-    for against in &run.against_scan {
-        writeln!(
-            text,
-            "\nAeterna's {}, pattern by pattern, against ripgrep's scan that counts lines: {} of {} are slower; the worst \
-             takes {:.2} of the scan's time.",
-            against.want,
-            against.slower.len(),
-            against.patterns,
-            against.worst_ratio
-        )?;
-        if !against.slower.is_empty() {
-            writeln!(text)?;
-        }
-        for (pattern, ours, scan) in against.slower.iter().take(10) {
-            writeln!(text, "- {}: {ours:.0} ms, ripgrep {scan:.0} ms", code(pattern))?;
-        }
+    against_scan(text, run)
+}
+
+fn against_scan(text: &mut String, run: &Run) -> Result<()> {
+    if run.against_scan.is_empty() {
+        return Ok(());
+    }
+    writeln!(text, "\nAeterna compared with ripgrep's count of lines, pattern by pattern:\n")?;
+    writeln!(text, "| results | patterns | slower than ripgrep | worst time ÷ ripgrep's |")?;
+    writeln!(text, "|---|---|---|---|")?;
+    for row in &run.against_scan {
+        let (want, patterns, slower) = (&row.want, row.patterns, row.slower.len());
+        writeln!(text, "| {want} | {patterns} | {slower} | {:.2} |", row.worst_ratio)?;
     }
     Ok(())
 }
@@ -238,14 +231,14 @@ fn agreement(text: &mut String, run: &Run) -> Result<()> {
     if run.agreement.is_empty() {
         return Ok(());
     }
-    writeln!(text, "\n## Do the answers agree?\n")?;
+    writeln!(text, "\n## Correctness\n")?;
     writeln!(
         text,
-        "The matching lines of every file, compared with ripgrep's, for every literal and regex.\n"
+        "For every literal and regex, the number of matching lines in each file is compared with ripgrep's.\n"
     )?;
     writeln!(
         text,
-        "| | patterns | the same | differences, as (pattern, file) |\n|---|---|---|---|"
+        "| | patterns | with equal results | differences, in pairs of pattern and file |\n|---|---|---|---|"
     )?;
     for row in &run.agreement {
         let reasons: Vec<String> =
@@ -259,11 +252,6 @@ fn agreement(text: &mut String, run: &Run) -> Result<()> {
             if reasons.is_empty() { "none".to_owned() } else { reasons.join("; ") }
         )?;
     }
-    for row in &run.agreement {
-        for (reason, (_, example)) in &row.reasons {
-            writeln!(text, "\n{}, {reason}: for example {}", row.engine, code(example))?;
-        }
-    }
     Ok(())
 }
 
@@ -271,10 +259,10 @@ fn push(text: &mut String, run: &Run) -> Result<()> {
     writeln!(text, "\n## A push\n")?;
     writeln!(
         text,
-        "Milliseconds, the median of several pushes: from asking for it until all changed files are found, and what \
-         the engine says went into indexing them.\n"
+        "Milliseconds from the request to update the index until all changed files are found; the median of several pushes. \
+         The indexing time is the engine's own figure.\n"
     )?;
-    writeln!(text, "| | changed files | searchable after | of that indexing |\n|---|---|---|---|")?;
+    writeln!(text, "| | changed files | searchable after | indexing time |\n|---|---|---|---|")?;
     for row in &run.push {
         let indexing = median(&row.indexing).map_or("—".to_owned(), |time| format!("{time:.0}"));
         let searchable = median(&row.searchable).unwrap_or_default();
@@ -294,7 +282,7 @@ fn crowds(text: &mut String, run: &Run) -> Result<()> {
     )?;
     writeln!(
         text,
-        "| clients | | searches a second | p50 | p95 | p99 | max | refused | a second, p99 ÷ Zoekt's |"
+        "| clients | | searches a second | p50 | p95 | p99 | max | refused | rate, p99 ÷ Zoekt's |"
     )?;
     writeln!(text, "|---|---|---|---|---|---|---|---|---|")?;
     let zoekt = of_zoekt(&run.crowds);
@@ -322,7 +310,7 @@ fn crowds(text: &mut String, run: &Run) -> Result<()> {
 
 fn load(text: &mut String, run: &Run) -> Result<()> {
     let Some(load) = &run.load else { return Ok(()) };
-    writeln!(text, "\n## {} clients\n", load.clients)?;
+    writeln!(text, "\n## {} clients during indexing\n", load.clients)?;
     writeln!(
         text,
         "First pages of one repository; each client asks ten times a second, or as fast as it is answered.\n"
@@ -354,10 +342,10 @@ fn scale(text: &mut String, run: &Run) -> Result<()> {
     writeln!(text, "\n## Many times the corpus\n")?;
     writeln!(
         text,
-        "Each top-level folder of the corpus is a repository. Every copy of the corpus has other content, and all copies are \
+        "Each top-level folder of the corpus is a repository. Every copy of the corpus has different content, and all copies are \
          on one server. In the last row, a second server has the corpus once, and each folder with files is a repository. \
          Searches begin when the server has merged its segments. Peak memory includes the pages of mapped files, which the \
-         system may take back; own memory does not.\n"
+         system can reclaim; own memory does not.\n"
     )?;
     writeln!(
         text,

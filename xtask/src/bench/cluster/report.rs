@@ -25,7 +25,6 @@ const MOVED: f64 = 1.1;
 /// Maximum growth of a figure relative to the model's size. The margin covers differences between runs.
 const GROWTH: f64 = 1.05;
 
-/// Replaces the tables in the document.
 pub(super) fn write(run: &ClusterRun) -> Result<()> {
     let document = paths::workspace()?.join(DOCUMENT);
     let text = fs::read_to_string(&document).with_context(|| format!("cannot read {DOCUMENT}"))?;
@@ -34,7 +33,6 @@ pub(super) fn write(run: &ClusterRun) -> Result<()> {
     Ok(())
 }
 
-/// A target with the measured value.
 struct Verdict {
     wanted: String,
     measured: String,
@@ -105,7 +103,7 @@ fn verdicts(run: &ClusterRun) -> Vec<Verdict> {
     for row in &run.forward {
         let more = row.wrong.p50 - row.right.p50;
         all.push(Verdict::new(
-            format!("`{}` through the wrong node: at most {FORWARD} ms more at p50", row.operation),
+            format!("`{}` forwarded: at most {FORWARD} ms more at p50", row.operation),
             format!("{more:.2} ms more"),
             more <= FORWARD,
         ));
@@ -199,7 +197,7 @@ const GROWING: [(&str, Figure); 4] = [
     ("gossip of a node", |model| model.gossip_bytes),
     ("map", |model| to_f64(model.map_bytes)),
     // Chance decides which shards a tenth of the nodes owns, so the time is scaled to all shards.
-    ("decision about a shard, times the shards", |model| {
+    ("decision time scaled to all shards", |model| {
         model.decide_ms / f64::from(model.lost_shards.max(1)) * f64::from(model.shards)
     }),
     ("reassignment", |model| model.reassigned_ms),
@@ -215,8 +213,8 @@ fn model_verdict(models: &[Model]) -> Option<Verdict> {
     let growths = GROWING.map(|(name, of)| (name, growth(small, large, of)));
     let shown = growths.map(|(name, growth)| format!("{name} {growth:.2}"));
     Some(Verdict::new(
-        format!("model of {} nodes: no figure grows faster than the model", large.nodes),
-        format!("growth ÷ the model's since {} nodes: {}", small.nodes, shown.join(", ")),
+        format!("model of {} nodes: no figure grows faster than the number of nodes", large.nodes),
+        format!("growth ÷ linear growth since {} nodes: {}", small.nodes, shown.join(", ")),
         growths.iter().all(|(_, growth)| *growth <= GROWTH),
     ))
 }
@@ -225,11 +223,14 @@ fn forward(text: &mut String, run: &ClusterRun) -> Result<()> {
     if run.forward.is_empty() {
         return Ok(());
     }
-    writeln!(text, "\n### Through the wrong node\n")?;
-    writeln!(text, "Milliseconds, over kept connections, the two in turns.\n")?;
+    writeln!(text, "\n### Forwarding\n")?;
     writeln!(
         text,
-        "| operation | asked | right: p50 | p95 | wrong: p50 | p95 |\n|---|---|---|---|---|---|"
+        "Milliseconds per request, sent in turns to the owner and to a node that forwards it.\n"
+    )?;
+    writeln!(
+        text,
+        "| operation | requests | owner: p50 | p95 | forwarded: p50 | p95 |\n|---|---|---|---|---|---|"
     )?;
     for row in &run.forward {
         let (right, wrong) = (row.right, row.wrong);
@@ -243,11 +244,11 @@ fn forward(text: &mut String, run: &ClusterRun) -> Result<()> {
 }
 
 fn scatter(text: &mut String, scatter: &Scatter) -> Result<()> {
-    writeln!(text, "\n### Over {} nodes and over one\n", scatter.nodes)?;
+    writeln!(text, "\n### Searches on {} nodes and on one\n", scatter.nodes)?;
     writeln!(
         text,
-        "Milliseconds, each search's best of {} passes; seconds of processor time of all nodes for a pass, the median. \
-         While nothing is asked they use {:.3} and {:.3} s a second.\n",
+        "Latency is in milliseconds, the best of {} passes for each search. CPU is the processor time of all nodes for the \
+         median pass. When idle, the two clusters use {:.3} and {:.3} s per second.\n",
         scatter.passes, scatter.idle.0, scatter.idle.1
     )?;
     writeln!(
@@ -278,13 +279,13 @@ fn kill(text: &mut String, row: &Kill) -> Result<()> {
     writeln!(text, "\n### An owner is killed\n")?;
     writeln!(
         text,
-        "No replicas, a heartbeat timeout of {:.0} s. The victim owns the corpus as one large repository, beside its share \
-         of the rest.\n",
+        "No replicas, a heartbeat timeout of {:.0} s. The killed node owns the whole corpus as one large repository, and its share of \
+         the other repositories.\n",
         row.heartbeat_timeout
     )?;
     writeln!(
         text,
-        "| cold storage | its shards | owned again after s | all searched again s later | bytes of them | large: bytes | searched s after it was assigned | bytes a second | same answers |\n|---|---|---|---|---|---|---|---|---|"
+        "| cold storage | shards lost | s until reassigned | further s until searchable | restored | large shard: size | s to restore it | per second | equal answers |\n|---|---|---|---|---|---|---|---|---|"
     )?;
     for kill in &row.kills {
         writeln!(
@@ -298,7 +299,7 @@ fn kill(text: &mut String, row: &Kill) -> Result<()> {
             bytes(kill.large_bytes),
             kill.large,
             large_rate(kill)
-                .map_or_else(|| "its files were there".to_owned(), |rate| bytes(rate as u64)),
+                .map_or_else(|| "already on disk".to_owned(), |rate| bytes(rate as u64)),
             kill.same,
             kill.patterns
         )?;
@@ -323,11 +324,11 @@ fn load(text: &mut String, run: &ClusterRun) -> Result<()> {
     if rows.is_empty() {
         return Ok(());
     }
-    writeln!(text, "\n### Searched meanwhile\n")?;
+    writeln!(text, "\n### Searches during failures and changes\n")?;
     writeln!(
         text,
-        "{} first pages a second; where a page has all results there are, it is compared with what it was before. Clients ask the nodes that are not about to be \
-         stopped or killed.\n",
+        "Clients request {} first pages per second. A page that holds all results of its query is compared with the same page \
+         from before the event.\n",
         super::load::PER_SECOND
     )?;
     writeln!(
@@ -372,12 +373,12 @@ fn rebalance(text: &mut String, row: &Rebalance) -> Result<()> {
     writeln!(text, "\n### {} → {} nodes\n", row.from, row.to)?;
     writeln!(
         text,
-        "The least is in whole shards, for no node to have more than its share and a quarter; placement counts a mebibyte \
-         for each shard beside its bytes.\n"
+        "The weight of a shard is its size plus 1 MiB. The minimum is the least weight that must move, in whole shards, so \
+         that no node has more than 125 % of its share.\n"
     )?;
     writeln!(
         text,
-        "| index | largest shard | moved | as counted | least | counted ÷ least | shards moved | seconds | fullest node ÷ mean before | after |\n|---|---|---|---|---|---|---|---|---|---|"
+        "| index | largest shard | moved | moved weight | minimum | weight ÷ minimum | shards moved | seconds | fullest node ÷ mean before | after |\n|---|---|---|---|---|---|---|---|---|---|"
     )?;
     writeln!(
         text,
@@ -397,15 +398,15 @@ fn rebalance(text: &mut String, row: &Rebalance) -> Result<()> {
 }
 
 fn model(text: &mut String, models: &[Model]) -> Result<()> {
-    writeln!(text, "\n### The model\n")?;
+    writeln!(text, "\n### Model of a large cluster\n")?;
     writeln!(
         text,
-        "The real gossip, state machine, Raft group of five and leader's decisions, in one process; nodes that hold \
-         nothing. A tenth of the nodes is lost at once.\n"
+        "One process runs the real gossip, state machine, placement and a Raft group of five voters. The nodes hold no \
+         data. A tenth of the nodes is lost at once.\n"
     )?;
     writeln!(
         text,
-        "| nodes | shards | repositories | gossip a node and second | map | shards lost | one decision | reassigned after | in commands of |\n|---|---|---|---|---|---|---|---|---|"
+        "| nodes | shards | repositories | gossip per node and second | map | shards lost | one decision | reassigned after | command size |\n|---|---|---|---|---|---|---|---|---|"
     )?;
     for model in models {
         writeln!(
