@@ -1,4 +1,4 @@
-# `promtool test rules`: each alert fires for series that it is for, and for no others.
+# `promtool test rules`: each alert fires on its condition, and not otherwise.
 rule_files:
   - aeterna.yaml
 evaluation_interval: 1m

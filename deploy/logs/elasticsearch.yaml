@@ -16,7 +16,7 @@ pipeline:
   inputs:
     - name: tail
       path: ${log_file}
-      # Where it was read to, for the next start.
+      # Keeps the read position across restarts.
       db: ${position}
       read_from_head: true
       # In Kubernetes, log_file is /var/log/containers/*aeterna*.log, and this line is needed:

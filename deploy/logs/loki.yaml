@@ -18,7 +18,7 @@ pipeline:
   inputs:
     - name: tail
       path: ${log_file}
-      # Where it was read to, for the next start.
+      # Keeps the read position across restarts.
       db: ${position}
       read_from_head: true
       # In Kubernetes, log_file is /var/log/containers/*aeterna*.log, and this line is needed:
@@ -35,6 +35,6 @@ pipeline:
       host: ${host}
       port: ${port}
       uri: ${uri}
-      # Few values each: every combination is a stream of its own.
+      # Use only labels with few values, because every combination creates a stream.
       labels: job=aeterna, host=${HOSTNAME}, level=$level
       structured_metadata: request_id=$span['request_id'], trace_id=$span['trace_id']

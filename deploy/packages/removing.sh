@@ -1,6 +1,6 @@
 #!/bin/sh
-# Runs before the package is removed, or replaced by another version. Debian says which by a word, RPM by the number of
-# versions that stay.
+# Runs before the package is removed, or replaced by another version. Debian passes the action as a word, and RPM
+# passes the number of versions that remain.
 set -e
 
 case "$1" in

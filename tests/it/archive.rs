@@ -10,7 +10,6 @@ use crate::harness::{
     Cluster, Git, Random, Reply, Request, SETTLED, Server, ServerOptions, escape, run,
 };
 
-/// Number of kills while repositories are archived and restored.
 const KILLS: u64 = 20;
 /// Maximum time in milliseconds between the start of a server and its kill.
 const LONGEST_LIFE: u64 = 500;

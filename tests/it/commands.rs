@@ -111,7 +111,6 @@ fn completion_is_silent_and_quick_without_an_answer() {
     }
 }
 
-/// Returns a command with this configuration folder.
 fn configured(folder: &Path, arguments: &[&str]) -> Command {
     let mut command = aeterna(arguments);
     command.env("XDG_CONFIG_HOME", folder);

@@ -173,7 +173,6 @@ fn answers(server: &Server) -> Vec<Value> {
         .collect()
 }
 
-/// Returns the names of the mirrors' folders.
 fn mirrors(data: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(data.join("repositories")).unwrap();
     let mut names: Vec<String> =

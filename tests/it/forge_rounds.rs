@@ -6,7 +6,6 @@ use crate::credentials::PLAIN;
 use crate::forges::{Forge, Hook, soon, succeeded};
 use crate::harness::{Server, ServerOptions, wait_until_whole};
 
-/// API path of the list of repositories.
 const LIST: &str = "/api/v1/repos/search";
 
 #[test]

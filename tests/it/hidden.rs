@@ -315,7 +315,7 @@ fn variants(target: &str, body: &str, url: &str) -> Vec<(String, String)> {
 fn comparable(reply: &Reply) -> String {
     let mut text = format!("{}\n", reply.status);
     let answer = reply.text();
-    // A search reports its progress as often as it has the time to.
+    // The number of progress events depends on timing.
     let events = answer.split_inclusive("\n\n").filter(|event| !is_progress(event));
     for line in events.flat_map(str::lines) {
         let (name, data) = match line.split_once("data: ") {
@@ -333,7 +333,7 @@ fn comparable(reply: &Reply) -> String {
     text
 }
 
-/// Whether an event tells how far a search is. It has the number of documents found in the place of all candidates.
+/// Returns whether an event reports progress. Such an event counts the documents found, not all candidates.
 fn is_progress(event: &str) -> bool {
     let Some(data) = event.strip_prefix("event: progress\ndata: ") else { return false };
     let data: Value = serde_json::from_str(data).unwrap();

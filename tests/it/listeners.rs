@@ -18,7 +18,6 @@ use crate::harness::{
 
 const SOON: Duration = Duration::from_secs(60);
 
-/// Retries until there is a value.
 #[track_caller]
 fn wait_for<T>(what: &str, wanted: impl Fn() -> Option<T>) -> T {
     let begun = Instant::now();

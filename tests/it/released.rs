@@ -17,7 +17,6 @@ const KEEP_AUDIT: &str = "access.audit_days=0";
 /// Number of shards that `cluster dev` gives a new cluster.
 const SHARDS: &str = "cluster.shards=32";
 
-/// A released version with its data.
 struct Release {
     name: String,
     folder: PathBuf,
@@ -59,7 +58,6 @@ impl Release {
         Some(text.trim().to_owned())
     }
 
-    /// Compares the answers to all queries.
     #[track_caller]
     fn compare(&self, search: impl Fn(&str) -> Reply) {
         for (query, expected) in &self.answers {

@@ -13,7 +13,6 @@ use crate::concurrency::{log_repository, long_search};
 use crate::harness::{Cluster, Git, Request, Server, escape, substance};
 
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Number of documents in a large repository.
 const DOCUMENTS: u64 = 350;
 
 fn small_repositories(count: usize) -> Vec<Git> {

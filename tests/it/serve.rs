@@ -135,7 +135,6 @@ fn a_request_is_waited_for_as_long_as_all_of_a_shutdown_may_take() {
     drop(waiting);
 }
 
-/// Waits until the log contains a text.
 fn logged(server: &Server, text: &str) {
     let begun = Instant::now();
     while !server.log().contains(text) {

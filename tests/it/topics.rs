@@ -7,7 +7,6 @@ use crate::credentials::PLAIN;
 use crate::forges::{Forge, Hook, soon, succeeded};
 use crate::harness::{Git, Server, ServerOptions};
 
-/// Returns a forge's repository with these topics and this description.
 fn described(forge: &Forge, topics: &[&str], description: &str) -> Value {
     let mut repository = forge.repository(1, "acme/app");
     repository["topics"] = json!(topics);

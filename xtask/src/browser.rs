@@ -13,9 +13,7 @@ const CHROMIUM: DebianProgram = DebianProgram {
     needed_for: "the tests of the web UI",
 };
 
-/// A browser with the modules that drive it.
 pub(crate) struct Browser {
-    /// Path of the browser.
     pub(crate) program: PathBuf,
     /// The packages of `tests/browser/package.json`.
     pub(crate) modules: npm::Modules,

@@ -18,7 +18,6 @@ use crate::{children, paths, tools};
 const MODULE: &str = "code.gitea.io/gitea";
 const VERSION: &str = "v1.26.0";
 const FOLDER_PREFIX: &str = "aeterna-test-gitea-";
-/// Name of the administrator.
 const USER: &str = "root-of-tests";
 const PROGRAM: &str = "gitea";
 const SETTINGS: &str = "app.ini";

@@ -8,10 +8,8 @@ use anyhow::{Context, Result, bail};
 
 use crate::{children, paths};
 
-/// Files that npm needs for an installation.
 const PACKAGE_FILES: [&str; 2] = ["package.json", "package-lock.json"];
 
-/// Installed packages.
 pub(crate) struct Modules {
     /// The folder `node_modules`.
     pub(crate) folder: PathBuf,

@@ -133,7 +133,6 @@ impl Postgres {
         self.folder.join("data")
     }
 
-    /// Returns the folder of the Unix socket.
     pub(crate) fn sockets(&self) -> &Path {
         &self.folder
     }
@@ -143,7 +142,6 @@ impl Postgres {
         self.server.end(Signal::SIGQUIT)
     }
 
-    /// Stops the server normally.
     pub(crate) fn stop(&mut self) -> Result<()> {
         self.server.end(Signal::SIGINT)
     }

@@ -39,7 +39,6 @@ pub(crate) struct S3 {
     keys: Keys,
 }
 
-/// Credentials of a client.
 #[derive(Default)]
 struct Keys {
     key: String,

@@ -25,18 +25,15 @@ const START_AGAIN: Duration = Duration::from_millis(250);
 /// A server, running or not. Dropping it stops it.
 pub(crate) struct Server {
     name: &'static str,
-    /// Signal that stops the server.
     stop: Signal,
     running: Option<Running>,
 }
 
 impl Server {
-    /// Creates a server that is not running yet.
     pub(crate) fn new(name: &'static str, stop: Signal) -> Self {
         Self { name, stop, running: None }
     }
 
-    /// Sets the process of the server.
     pub(crate) fn runs(&mut self, running: Running) {
         self.running = Some(running);
     }

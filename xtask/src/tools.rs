@@ -11,11 +11,9 @@ use nix::unistd::Uid;
 
 use crate::{children, paths};
 
-/// A program from a Debian package.
 pub(crate) struct DebianProgram {
     /// Name of the program in `PATH`.
     pub(crate) program: &'static str,
-    /// Name of the package.
     pub(crate) package: &'static str,
     /// Purpose, for the error message.
     pub(crate) needed_for: &'static str,

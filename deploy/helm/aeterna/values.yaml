@@ -56,7 +56,7 @@ backup:
   # Disk for a copy of the bucket without the index.
   size: 100Gi
   # Weekly restore of the newest backups into a server of its own, which is compared with the cluster. The image also needs
-  # aeterna, jq, pgBackRest and PostgreSQL, and the Secret pgBackRest's configuration or DRILL_DATABASE_URL.
+  # aeterna, jq, pgBackRest and PostgreSQL, and the Secret needs pgBackRest's configuration or DRILL_DATABASE_URL.
   drill:
     enabled: false
     schedule: "0 5 * * 0"

@@ -33,7 +33,7 @@ resource "aws_s3_bucket_server_side_encryption_configuration" "this" {
   }
 }
 
-# Nodes continue interrupted uploads when they return. Parts of others cost until they are removed.
+# Nodes resume interrupted uploads when they return. Abandoned parts cost money until they are removed.
 resource "aws_s3_bucket_lifecycle_configuration" "this" {
   bucket = aws_s3_bucket.this.id
   rule {

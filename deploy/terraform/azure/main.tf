@@ -62,7 +62,7 @@ resource "azurerm_postgresql_flexible_server" "this" {
     mode = "ZoneRedundant"
   }
 
-  # They change places after a failover.
+  # The primary and standby zones swap after a failover.
   lifecycle {
     ignore_changes = [zone, high_availability[0].standby_availability_zone]
   }

@@ -21,7 +21,7 @@ resource "google_storage_bucket" "this" {
   public_access_prevention    = "enforced"
   uniform_bucket_level_access = true
 
-  # Nodes continue interrupted uploads when they return. Parts of others cost until they are removed.
+  # Nodes resume interrupted uploads when they return. Abandoned parts cost money until they are removed.
   lifecycle_rule {
     condition {
       age = 7

@@ -1,4 +1,4 @@
-//! Tests of cluster operations by people: moving, pinning and balancing shards, and draining and removing nodes.
+//! Tests of operators' commands: moving, pinning and balancing shards, and draining and removing nodes.
 
 use std::io::{BufRead, BufReader, Result};
 use std::net::TcpStream;

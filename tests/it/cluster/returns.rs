@@ -184,7 +184,7 @@ fn a_node_that_ends_late_for_another_one_with_its_name_does_not_make_that_leave(
     let gossip = &later.facts()["gossip"];
     let is_later = |node: &Value| node["gossip"] == *gossip && node["shardsOwned"] != 0;
     cluster.wait_until("a member", || is_later(&cluster.status(0)["nodes"][1]));
-    // No event marks the last time that the new node announces its return.
+    // The new node announces its return repeatedly, and there is no event for the last time.
     std::thread::sleep(Duration::from_secs(3));
     cluster.signal(1, "-CONT");
     let ended = cluster.ended(1);

@@ -22,14 +22,12 @@ impl Guarded {
         Self { server: Server::start_with(&options), _token: token }
     }
 
-    /// Runs a command with a token and returns its output.
     pub fn cli(&self, token: &str, arguments: &[&str]) -> String {
         let ran = run(self.server.command(arguments).env("AETERNA_TOKEN", token));
         assert_eq!(ran.code, 0, "{arguments:?}: {ran:?}");
         ran.stdout.trim().to_owned()
     }
 
-    /// Creates a token with this role.
     pub fn token(&self, name: &str, role: &str) -> String {
         self.cli(ADMINISTRATOR, &["token", "create", "t", "--principal", name, "--role", role])
     }

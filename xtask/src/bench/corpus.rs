@@ -41,7 +41,7 @@ pub(crate) struct Source {
     /// A folder to index instead of Debian's linux-source-6.1
     #[arg(long, value_name = "DIR")]
     corpus: Option<PathBuf>,
-    /// A bare repository whose HEAD is the corpus; it is made when it is not given
+    /// A bare repository whose HEAD is the corpus; default: one is created from the folder
     #[arg(long, value_name = "DIR")]
     git_dir: Option<PathBuf>,
 }
@@ -80,7 +80,6 @@ fn absolute(path: &Path) -> Result<PathBuf> {
     path.canonicalize().with_context(|| format!("{} is not there", path.display()))
 }
 
-/// Runs git in a repository and returns its output.
 pub(crate) fn git(git_dir: &Path, arguments: &[&str]) -> Result<String> {
     children::output(
         Command::new("git").arg("--git-dir").arg(git_dir).args(IDENTITY).args(arguments),

@@ -19,7 +19,7 @@ const STACK: usize = 512 << 10;
 /// Requests a first page from a server.
 pub(super) type Ask<'a> = &'a (dyn Fn(&Client, &Pattern) -> Result<Answer> + Sync);
 
-/// Measures a server with crowds of different sizes.
+/// Measures a server with different numbers of concurrent clients.
 pub(super) fn measure(
     engine: &str,
     address: SocketAddr,

@@ -66,13 +66,12 @@ const VARIABLES: &[&str] = &["constant", "globalVar", "typedef", "variable"];
 const CALLABLE: &[&str] =
     &["anon", "constructor", "function", "getter", "method", "process", "subprogram"];
 
-/// What `cargo xtask bench definitions` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
-    /// Git repositories, each a folder with its files
+    /// Working trees of git repositories
     #[arg(required = true, value_name = "FOLDER")]
     repositories: Vec<PathBuf>,
-    /// The `aeterna` to compare; the release binary is built when none is given
+    /// The `aeterna` binary to compare; default: a release build of this tree
     #[arg(long, value_name = "FILE")]
     aeterna: Option<PathBuf>,
     /// Universal Ctags 6 or newer
@@ -97,7 +96,6 @@ struct Tag {
     scope: Option<String>,
 }
 
-/// Results for one language.
 #[derive(Default)]
 struct Compared {
     tags: u64,

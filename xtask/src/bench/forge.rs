@@ -25,23 +25,21 @@ use crate::{children, paths};
 
 const BEGIN: &str = "<!-- written by `cargo xtask bench forge`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench forge`: end -->";
-/// Organisation that owns the repositories.
 const OWNER: &str = "bench";
 /// Word that occurs once in each repository.
 const WORD: &str = "needleofabench";
 /// Intervals between checks for a single change, and for many repositories, which costs the server more.
 const LOOK_EVERY: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
 const DEADLINE: Duration = Duration::from_secs(3600);
-/// Time after which a push counts as the last one. Earlier syncs fetch the repository again.
+/// A repository is fetched again by every sync until its last push is this old.
 const SETTLED: Duration = Duration::from_secs(25);
 
-/// What `cargo xtask bench forge` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
-    /// How many repositories the forge has
+    /// Number of repositories on the forge
     #[arg(long, default_value_t = 5000)]
     repositories: usize,
-    /// The `aeterna` to measure; the release binary is built when none is given
+    /// The `aeterna` binary to measure; default: a release build of this tree
     #[arg(long, value_name = "FILE")]
     aeterna: Option<PathBuf>,
 }
@@ -115,14 +113,12 @@ pub(super) fn run(options: &Options) -> Result<()> {
     bench.server.stop()
 }
 
-/// Creates a repository with a file that contains a word.
 fn add(forge: &Client, name: &str, word: &str) -> Result<()> {
     let new = json!({"name": name, "auto_init": true, "default_branch": "main"});
     forge.post(&format!("/api/v1/orgs/{OWNER}/repos"), &new)?.json()?;
     push(forge, name, word)
 }
 
-/// Commits a file that contains a word.
 fn push(forge: &Client, name: &str, word: &str) -> Result<()> {
     let content = BASE64.encode(format!("fn {word}() {{}}\n"));
     let path = format!("/api/v1/repos/{OWNER}/{name}/contents/src/{word}.rs");

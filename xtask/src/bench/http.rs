@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 use crate::children::Running;
 
-/// Longer than the slowest answer of any engine so far.
+/// Longer than the slowest answer of any engine.
 const DEADLINE: Duration = Duration::from_secs(120);
 /// Larger than any expected answer. The limit guards against endless ones.
 const LARGEST_ANSWER: u64 = 4 << 30;
@@ -53,7 +53,6 @@ impl Client {
         Self { agent: config.into(), root: format!("http://{address}"), authorization: None }
     }
 
-    /// Adds an `Authorization` header to all requests.
     pub(crate) fn with_authorization(self, authorization: String) -> Self {
         Self { authorization: Some(authorization), ..self }
     }
@@ -79,7 +78,6 @@ impl Client {
         self.send(self.agent.post(format!("{}{path}", self.root)), path, body)
     }
 
-    /// Posts a JSON document with additional headers.
     pub(crate) fn post_with(
         &self,
         path: &str,

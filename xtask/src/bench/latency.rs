@@ -14,7 +14,6 @@ use super::results::{AgainstScan, Agreement, Latency};
 
 const SLOWEST_SHOWN: usize = 5;
 
-/// The patterns of a run, by set.
 pub(crate) struct Sets {
     pub(crate) literals: Vec<Pattern>,
     pub(crate) regexes: Vec<Pattern>,
@@ -63,7 +62,6 @@ pub(crate) struct Answers {
     times: BTreeMap<(Want, Pattern), Duration>,
 }
 
-/// Measurements of one engine.
 #[derive(Default)]
 pub(crate) struct Figures {
     pub(crate) latencies: Vec<Latency>,

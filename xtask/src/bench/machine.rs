@@ -11,7 +11,6 @@ use super::engines::zoekt;
 use super::results::Machine;
 use crate::children;
 
-/// Describes this machine and the compared programs.
 pub(crate) fn describe(ripgrep: &Ripgrep, aeterna: Option<(&Path, Origin)>) -> Result<Machine> {
     let first_line = |text: String| text.lines().next().unwrap_or_default().to_owned();
     let mut versions = vec![("ripgrep".to_owned(), first_line(ripgrep.version()?))];
@@ -30,7 +29,6 @@ pub(crate) fn describe(ripgrep: &Ripgrep, aeterna: Option<(&Path, Origin)>) -> R
     with_versions(versions)
 }
 
-/// Origin of a program.
 #[derive(Clone, Copy)]
 pub(crate) enum Origin {
     /// Built from the current commit.
@@ -40,7 +38,6 @@ pub(crate) enum Origin {
 }
 
 impl Origin {
-    /// Returns the origin for an optional path to a program.
     pub(crate) fn of(given: Option<&Path>) -> Self {
         if given.is_some() { Self::Given } else { Self::Built }
     }
@@ -56,7 +53,6 @@ pub(crate) fn version_of(binary: &Path, origin: Origin) -> Result<String> {
     Ok(format!("{} ({from})", version.trim()))
 }
 
-/// Describes this machine, and adds the versions of programs.
 pub(crate) fn with_versions(versions: Vec<(String, String)>) -> Result<Machine> {
     let cpuinfo = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let processor = field(&cpuinfo, "model name").unwrap_or_else(|| "unknown".to_owned());

@@ -26,11 +26,11 @@ pub(crate) struct Usage {
 
 /// `cargo xtask measured`: runs one program and writes what it used to a file.
 ///
-/// Linux counts the memory of the process that starts a program into the program's own peak; this small one in
-/// between keeps the benchmark's own memory out of the figure.
+/// Linux counts the memory of the parent process towards a program's peak. This small intermediate process keeps
+/// the benchmark's own memory out of the figure.
 #[derive(clap::Args)]
 pub(crate) struct Measured {
-    /// Where the result goes, as JSON
+    /// File to write the result to, as JSON
     result: std::path::PathBuf,
     /// The program and its arguments
     #[arg(trailing_var_arg = true, allow_hyphen_values = true, required = true)]

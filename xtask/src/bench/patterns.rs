@@ -12,7 +12,6 @@ const LARGEST_FILE: u64 = 1 << 20;
 /// Makes a corpus without text cause an error instead of an endless loop.
 const MOST_TRIES: usize = 100_000;
 
-/// Syntax of a pattern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Kind {
     Literal,
@@ -41,7 +40,7 @@ pub(crate) fn without_trigrams() -> Vec<Pattern> {
         .collect()
 }
 
-/// Fixed regular expressions from the first measurements, each difficult in a different way.
+/// Fixed regular expressions, each difficult in a different way.
 const FIXED: [&str; 6] = [
     r"kmalloc\([a-z]+, GFP_ATOMIC\)",
     "(read|write)_lock_irqsave",

@@ -21,10 +21,10 @@ use crate::{children, paths};
 /// Documents after this rank count as not found.
 const CUT: usize = 10;
 const DEADLINE: Duration = Duration::from_secs(1800);
-/// Name of the split for tuning. Only its single ranks may be printed.
+/// Name of the split for tuning. Ranks of single queries may be printed for this split only.
 const TUNE: &str = "tune";
 
-/// Labelled queries over repositories of their own.
+/// A set of labelled queries. Each set has its own repositories.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, serde::Serialize, Deserialize,
 )]
@@ -33,7 +33,7 @@ pub(crate) enum Set {
     /// Queries of all kinds
     #[default]
     First,
-    /// Names: spelled definitions, popular ones, originals, names with their places, names in several words
+    /// Queries for names: declarations, popular definitions, originals among copies, names with paths or in several words
     Second,
 }
 
@@ -56,19 +56,18 @@ impl fmt::Display for Set {
     }
 }
 
-/// What `cargo xtask bench relevance` takes.
 #[derive(clap::Args)]
 pub(super) struct Options {
-    /// The queries to ask
+    /// The set of queries
     #[arg(long, value_enum, default_value_t)]
     set: Set,
     /// The folder with the bare repositories, as DIR/owner/name.git
     #[arg(long, value_name = "DIR", required_unless_present = "server")]
     repositories: Option<PathBuf>,
-    /// A running server that has indexed them already, instead of one started for this
+    /// Use a running server that has indexed the repositories, instead of starting one
     #[arg(long, value_name = "ADDRESS:PORT", conflicts_with = "repositories")]
     server: Option<SocketAddr>,
-    /// The `aeterna` to start; the release binary is built when none is given
+    /// The `aeterna` binary to start; default: a release build of this tree
     #[arg(long, value_name = "FILE")]
     aeterna: Option<PathBuf>,
     /// Print the rank of each query that may be tuned on; the held-out half is never printed
@@ -76,7 +75,6 @@ pub(super) struct Options {
     ranks: bool,
 }
 
-/// A labelled query.
 #[derive(Deserialize)]
 struct Pair {
     id: u64,

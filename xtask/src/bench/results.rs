@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use super::measure::{Distribution, ProcessState};
 use super::relevance::Set;
 
-/// All measurements of one run.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Run {
     pub(crate) machine: Machine,
@@ -33,7 +32,6 @@ pub(crate) struct Run {
     pub(crate) relevance: Vec<Relevance>,
 }
 
-/// The machine on which the run took place.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Machine {
     pub(crate) date: String,

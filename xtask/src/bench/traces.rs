@@ -25,33 +25,30 @@ const END: &str = "<!-- written by `cargo xtask bench traces`: end -->";
 const DEADLINE: Duration = Duration::from_secs(3600);
 /// Maximum percentage by which a trace for every request may slow down a first page.
 const MOST_PERCENT: f64 = 5.0;
-/// Variable with the collector's URL.
 const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
 /// Milliseconds between two batches of spans. The interval is short, so that a server sends them during its own turn.
 const SEND_EVERY: &str = "200";
 /// Label of each server, and whether it sends traces. The second one shows how much identical servers differ.
 const SERVERS: [(&str, bool); 3] = [("off", false), ("off, again", false), ("every request", true)];
 
-/// What `cargo xtask bench traces` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
     #[command(flatten)]
     source: Source,
-    /// The `aeterna` to measure; the release binary is built when none is given
+    /// The `aeterna` binary to measure; default: a release build of this tree
     #[arg(long, value_name = "FILE")]
     aeterna: Option<PathBuf>,
-    /// How many literals are sampled from the corpus
+    /// Number of literals to sample from the corpus
     #[arg(long, default_value_t = 300)]
     literals: usize,
-    /// What the random choices begin with: the same seed asks the same questions
+    /// Random seed; the same seed gives the same patterns
     #[arg(long, default_value_t = 61)]
     seed: u64,
-    /// How often each server is asked for each literal; the median counts
+    /// Number of requests per server and literal; the median time counts
     #[arg(long, default_value_t = 21, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
 }
 
-/// A server with its measurements.
 struct Measured {
     server: Aeterna,
     client: Client,
@@ -140,7 +137,6 @@ fn ask(one: &mut Measured, literals: &[Pattern], counts: bool) -> Result<()> {
     Ok(())
 }
 
-/// Returns the median time of each literal.
 fn medians(rounds: &[Vec<Duration>]) -> Vec<Duration> {
     let literals = rounds.first().map_or(0, Vec::len);
     let median = |literal: usize| {

@@ -18,7 +18,6 @@ const ADDED: usize = 10;
 const ADD_EVERY: Duration = Duration::from_secs(1);
 const CREDENTIALS: &str = "/api/v1/credentials";
 
-/// The expected content.
 pub(super) struct Contents {
     folder: PathBuf,
     repositories: Repositories,
@@ -199,7 +198,6 @@ fn finds(client: &Client, name: &str) -> Result<bool> {
     Ok(!search(client, &format!("repo:{name} word"))?.files.is_empty())
 }
 
-/// Returns the number of documents of each repository.
 fn documents(world: &World) -> Result<BTreeMap<String, Value>> {
     let all = world.repositories()?.into_iter();
     Ok(all.map(|(name, one)| (name, one["documentCount"].clone())).collect())

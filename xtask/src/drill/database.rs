@@ -23,7 +23,6 @@ const DATABASE: &str = "postgres";
 /// Seconds after which committed changes are archived, even if the WAL segment is not full.
 const ARCHIVE_TIMEOUT: u32 = 5;
 
-/// Backups of a database in a folder.
 pub(super) struct DatabaseBackups {
     program: PathBuf,
     folder: PathBuf,

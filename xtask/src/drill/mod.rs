@@ -30,15 +30,13 @@ const SIZE: Size = Size { nodes: 3, shards: 12, replicas: 2 };
 /// Pause around a mistake, so that the point in time before it is unambiguous.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// What `cargo xtask drill` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
-    /// Program to run, such as that of a release; default: the one of this tree, built first
+    /// The `aeterna` binary to test, such as a release; default: a build of this tree
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
 }
 
-/// A cluster with backups.
 struct Drill {
     // Fields are dropped in order, and the nodes and servers have to stop before their folder is deleted.
     world: World,
@@ -48,7 +46,6 @@ struct Drill {
     folder: Folder,
 }
 
-/// Result of a loss.
 struct Outcome {
     /// Time until searches were complete again.
     recovery: Duration,

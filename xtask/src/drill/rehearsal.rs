@@ -22,7 +22,6 @@ pub(super) struct Rehearsal {
 }
 
 impl Rehearsal {
-    /// Creates the folder.
     pub(super) fn new(root: &Path, folder: PathBuf, program: &Path, key: &Path) -> Result<Self> {
         fs::create_dir_all(&folder)?;
         fs::copy(program, folder.join(test::PROGRAM))?;

@@ -21,7 +21,6 @@ use self::layout::Config;
 /// User and group of the server.
 const USER: u32 = 65_532;
 
-/// What `cargo xtask image` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
     /// File to write: an archive in the OCI image layout

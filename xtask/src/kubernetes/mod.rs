@@ -18,7 +18,6 @@ use crate::children;
 const NODES: usize = 3;
 const MORE_NODES: usize = 5;
 
-/// What `cargo xtask kubernetes` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
     /// The chart's values for this Kubernetes: image, database, bucket and storage class

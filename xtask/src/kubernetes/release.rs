@@ -192,7 +192,6 @@ impl Release {
         Ok(node)
     }
 
-    /// Starts the Kubernetes node again.
     pub(super) fn return_node(&self, node: &str, start: &str) -> Result<()> {
         shell(start, node)?;
         self.wait_for("condition=Ready", &format!("node/{node}"))

@@ -28,7 +28,6 @@ pub(super) struct Repositories {
 }
 
 impl Repositories {
-    /// Creates the repositories in a folder.
     pub(super) fn new(name: &str, folder: &Path) -> Result<Self> {
         let mut files = Vec::new();
         for number in 0..COUNT {

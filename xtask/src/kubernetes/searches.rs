@@ -10,7 +10,6 @@ use super::release::{Release, eventually};
 use super::repositories::{Repositories, WORD};
 use crate::children;
 
-/// Number of concurrent clients.
 const CLIENTS: usize = 3;
 /// Reason for incomplete answers whose content may be slightly outdated.
 const STALE: &str = "indexStale";

@@ -16,20 +16,17 @@ use crate::bench::cluster::world::{Backing, Size, World};
 use crate::bench::http::Client;
 use crate::{children, paths, test};
 
-/// Commit of the last release.
 const LAST_RELEASE: &str = "d2f86e0";
 /// Gives every node some shards, and copies of other nodes' shards.
 const SIZE: Size = Size { nodes: 3, shards: 12, replicas: 2 };
 
-/// What `cargo xtask upgrade` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
-    /// The release to begin with
+    /// The release to upgrade from
     #[arg(long, value_name = "COMMIT", default_value = LAST_RELEASE)]
     from: String,
 }
 
-/// The programs of both releases.
 struct Programs<'a> {
     old: &'a Path,
     new: &'a Path,

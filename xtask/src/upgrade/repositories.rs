@@ -25,14 +25,12 @@ const SOURCE: &str = "src/lib.rs";
 /// Longest time until something is indexed, including its symbols.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// The repositories, in a folder.
 pub(crate) struct Repositories {
     folder: PathBuf,
     lasting: Vec<Part>,
     made: AtomicUsize,
 }
 
-/// Answer to a search.
 pub(crate) struct Found {
     /// Repositories with paths.
     pub(crate) files: BTreeSet<String>,
@@ -48,7 +46,6 @@ impl Found {
     }
 }
 
-/// Searches through a node.
 pub(crate) fn search(client: &Client, query: &str) -> Result<Found> {
     let parameters = [("q", query), ("chunks", "false")];
     let answer = client.get("/api/v1/search", &parameters)?.json()?;
@@ -81,7 +78,6 @@ impl Repositories {
         Ok(repositories)
     }
 
-    /// Returns the permanent repositories.
     pub(crate) fn lasting(&self) -> &[Part] {
         &self.lasting
     }
@@ -189,7 +185,6 @@ impl Repositories {
         Ok(())
     }
 
-    /// Deletes the folder.
     pub(crate) fn remove(&self) -> Result<()> {
         Ok(fs::remove_dir_all(&self.folder)?)
     }
@@ -209,7 +204,6 @@ fn finds(client: &Client, query: &str, wanted: &BTreeSet<String>) -> Result<()> 
     })
 }
 
-/// Retries until a condition holds.
 pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
     let until = Instant::now() + PATIENCE;
     while !holds()? {

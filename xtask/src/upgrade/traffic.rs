@@ -13,7 +13,6 @@ use crate::bench::http::Client;
 const SEARCH_EVERY: Duration = Duration::from_millis(50);
 const ADD_EVERY: Duration = Duration::from_secs(2);
 
-/// Clients of a cluster.
 struct Traffic<'a> {
     rotation: &'a Rotation,
     clients: &'a [Client],

@@ -63,7 +63,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | quote }}
 {{- end }}
 {{- end }}
 
-{{/* Number of nodes that an autoscaler has decided on. Helm makes 1 of a number that is left out in an upgrade. */}}
+{{/* Number of nodes that an autoscaler has set. If an upgrade omitted it, Helm would reset it to 1. */}}
 {{- define "aeterna.autoscaled" -}}
 {{- $name := include "aeterna.name" . }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}

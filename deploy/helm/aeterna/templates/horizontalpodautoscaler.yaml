@@ -39,7 +39,7 @@ spec:
     scaleDown:
       stabilizationWindowSeconds: 600
       policies:
-        # One node, and the next one when its shards are with others.
+        # Remove one node at a time, so that it can hand over its shards first.
         - type: Pods
           value: 1
           periodSeconds: {{ min 1800 (add $.Values.shutdownSeconds 60) }}

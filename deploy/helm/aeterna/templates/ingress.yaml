@@ -7,7 +7,7 @@
 {{- end }}
 {{- /* The default class may be NGINX, too. */}}
 {{- if or (not .className) (contains "nginx" .className) }}
-{{- /* Results are sent while they are found. */}}
+{{- /* Search results are streamed. */}}
 {{- $_ := set $annotations "nginx.ingress.kubernetes.io/proxy-buffering" "off" }}
 {{- $_ := set $annotations "nginx.ingress.kubernetes.io/proxy-read-timeout" "600" }}
 {{- /* Webhooks of GitHub have up to 25 MB, and more as a form. The limit of NGINX is 1 MB. */}}

@@ -1,4 +1,4 @@
-# Only nodes reach the ports that are for nodes.
+# Only nodes may reach the gRPC and gossip ports.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -6,7 +6,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "aeterna.labels" . | nindent 4 }}
   annotations:
-    # The bucket has credentials that are encrypted with the cluster key.
+    # Keep the Secret, because credentials in the bucket are encrypted with the cluster key.
     helm.sh/resource-policy: keep
 data:
   {{- range $key := list "key" "token" }}

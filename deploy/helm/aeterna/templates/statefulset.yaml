@@ -97,7 +97,7 @@ spec:
             periodSeconds: 3
             timeoutSeconds: 5
           lifecycle:
-            # The node serves until every proxy has heard that the pod terminates. SIGTERM then starts the graceful shutdown.
+            # The node serves until every proxy has removed the pod. SIGTERM then starts the graceful shutdown.
             preStop:
               sleep:
                 seconds: 5

@@ -16,7 +16,6 @@ const ROUNDS: usize = 50;
 /// Rounds that only warm up connections and caches.
 const WARM: usize = 2;
 
-/// A repository with its owner.
 struct Target<'a> {
     id: String,
     owner: usize,

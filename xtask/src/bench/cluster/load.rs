@@ -17,7 +17,6 @@ use crate::bench::http::{Answer, Client};
 use crate::bench::measure::Distribution;
 use crate::bench::patterns::Pattern;
 
-/// Searches per second.
 pub(super) const PER_SECOND: u32 = 50;
 /// Number of clients, which limits the concurrent searches.
 const CLIENTS: usize = 24;
@@ -45,7 +44,6 @@ pub(super) struct Question {
     results: Option<Vec<Vec<u8>>>,
 }
 
-/// A parsed answer.
 pub(super) struct Said {
     /// The results as they were received.
     pub(super) results: Vec<u8>,
@@ -108,7 +106,6 @@ pub(crate) struct Rotation {
 }
 
 impl Rotation {
-    /// Includes all nodes except these.
     pub(crate) fn without(world: &World, out: &[usize]) -> Self {
         let nodes = world.nodes.iter().enumerate();
         let nodes =
@@ -116,7 +113,6 @@ impl Rotation {
         Self { nodes: nodes.collect(), next: AtomicUsize::new(0) }
     }
 
-    /// Includes or excludes a node.
     pub(crate) fn set(&self, place: usize, is_in: bool) {
         self.nodes[place].1.store(is_in, Ordering::SeqCst);
     }
@@ -276,7 +272,6 @@ fn sorted(results: &[u8]) -> Vec<Vec<u8>> {
     sorted
 }
 
-/// Describes the difference between results.
 fn difference(before: &[Vec<u8>], now: &[Vec<u8>]) -> String {
     let new = now.iter().find(|result| !before.contains(result)).map_or(&[][..], Vec::as_slice);
     let gone = before.iter().find(|result| !now.contains(result)).map_or(&[][..], Vec::as_slice);

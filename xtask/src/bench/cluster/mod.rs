@@ -31,7 +31,6 @@ use super::patterns::{Pattern, Sampler};
 use super::results::Kept;
 use crate::{children, paths};
 
-/// Nodes of a cluster.
 const NODES: usize = 5;
 /// Initial nodes if others are added later.
 const NODES_BEFORE: usize = 3;
@@ -41,42 +40,39 @@ const LOAD_PATTERNS: usize = 100;
 const COUNTED_PATTERNS: usize = 60;
 /// Patterns whose complete answers are compared before and after a kill.
 const COMPARED_PATTERNS: usize = 40;
-/// Number of owners that are killed.
 const KILLS: usize = 2;
 /// Name of the whole corpus as one repository.
 const LARGE: &str = "corpus/whole";
 
-/// What `cargo xtask bench cluster` takes.
 #[derive(clap::Args)]
 pub(super) struct Options {
     #[command(flatten)]
     source: Source,
-    /// The `aeterna` to measure, with `aeterna-model` beside it; release binaries are built when none is given
+    /// The `aeterna` binary to measure, with `aeterna-model` beside it; default: release builds of this tree
     #[arg(long, value_name = "FILE")]
     aeterna: Option<PathBuf>,
-    /// Measure only these rows, and take the others' figures from the last run
+    /// Measure only these rows, and keep the last run's figures for the others
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Row>,
-    /// How many literals are sampled from the corpus
+    /// Number of literals to sample from the corpus
     #[arg(long, default_value_t = 300)]
     literals: usize,
-    /// What the random choices begin with: the same seed asks the same questions
+    /// Random seed; the same seed gives the same patterns
     #[arg(long, default_value_t = 61)]
     seed: u64,
 }
 
-/// What is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Row {
-    /// A repository operation through the wrong node
+    /// A repository operation that is forwarded to the owner
     Forward,
-    /// A search over five nodes against one
+    /// A search on five nodes, compared with one node
     Scatter,
     /// An owner killed, without replicas
     Kill,
-    /// A node killed, with two copies of everything
+    /// A node killed, with two copies of each shard
     Replicas,
-    /// A rolling restart, with two copies of everything
+    /// A rolling restart, with two copies of each shard
     Rolling,
     /// Two more nodes, and shards moved to them
     Rebalance,
@@ -94,7 +90,6 @@ struct Bench<'a> {
     binary: PathBuf,
 }
 
-/// Measures, and writes the report.
 pub(super) fn run(options: &Options) -> Result<()> {
     let file = results_file()?;
     let mut run = match options.only.is_empty() {
@@ -214,7 +209,6 @@ impl<'a> Bench<'a> {
         load::questions(world, self.some(LOAD_PATTERNS)?)
     }
 
-    /// Returns the first `count` literals.
     fn some(&self, count: usize) -> Result<&[Pattern]> {
         self.literals.get(..count).context("too few literals")
     }

@@ -30,7 +30,6 @@ pub(crate) struct Node {
     process: Option<Running>,
 }
 
-/// Options for starting a node.
 pub(crate) struct Launch<'a> {
     pub(crate) binary: &'a Path,
     /// Settings as `KEY=VALUE`, besides those that differ between nodes.
@@ -49,7 +48,6 @@ impl Node {
         Ok(Self { name, address, client: Client::new(address), gossip, data, process: None })
     }
 
-    /// Returns the gossip address.
     pub(crate) fn gossip(&self) -> SocketAddr {
         self.gossip
     }
@@ -150,7 +148,6 @@ impl Node {
         }
     }
 
-    /// Returns the cluster's status from this node.
     pub(crate) fn status(&self) -> Result<Value> {
         self.client.get("/api/v1/cluster", &[])?.json()
     }
@@ -162,7 +159,7 @@ impl Node {
     }
 }
 
-/// Pauses between two checks of a state without events. Returns an error after a signal.
+/// Sleeps between two polls. Returns an error if this program has received a signal.
 pub(crate) fn stay() -> Result<()> {
     if let Some(signal) = children::interrupted() {
         bail!("stopped by signal {signal}");

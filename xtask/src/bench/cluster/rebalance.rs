@@ -75,7 +75,6 @@ fn with_bytes_of(before: &[Shard], after: &[Shard]) -> Vec<Shard> {
     both.map(|(before, after)| Shard { bytes: before.bytes, ..after.clone() }).collect()
 }
 
-/// Returns the weight of a shard for placement.
 fn weight(shard: &Shard) -> u64 {
     shard.bytes + OVERHEAD
 }

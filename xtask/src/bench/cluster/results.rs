@@ -23,7 +23,6 @@ pub(crate) struct ClusterRun {
 pub(crate) struct Corpus {
     pub(crate) name: String,
     pub(crate) bytes: u64,
-    /// Number of repositories into which the corpus is split.
     pub(crate) repositories: usize,
     pub(crate) shards: u32,
     pub(crate) seed: u64,
@@ -73,9 +72,7 @@ pub(crate) struct Kill {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Killed {
-    /// Storage from which shards were restored.
     pub(crate) cold_storage: String,
-    /// Shards that the killed node owned.
     pub(crate) shards: usize,
     /// Seconds from the kill until every shard was assigned to a live node.
     pub(crate) owned: f64,
@@ -168,9 +165,7 @@ pub(crate) struct Model {
     pub(crate) gossip_bytes: f64,
     /// Size of the encoded shard map, in bytes.
     pub(crate) map_bytes: u64,
-    /// Number of nodes that are lost.
     pub(crate) lost: u32,
-    /// Number of shards that they owned.
     pub(crate) lost_shards: u32,
     /// Milliseconds for one decision about these shards.
     pub(crate) decide_ms: f64,

@@ -23,14 +23,12 @@ const QUIET: f64 = 0.1;
 /// Longest wait for background work after indexing.
 const QUIET_DEADLINE: Duration = Duration::from_secs(600);
 
-/// A set of patterns.
 pub(super) struct Set<'a> {
     pub(super) name: &'static str,
     pub(super) patterns: &'a [Pattern],
     pub(super) want: Want,
 }
 
-/// Measurements of one pass over a set.
 struct Pass {
     times: Vec<Duration>,
     cpu: f64,

@@ -12,9 +12,9 @@ use crate::bench::imports;
 
 /// Minimum number of repositories.
 const AT_LEAST: usize = 100;
-/// Divisor of the corpus for the largest repository, provided that it has folders at which it can be split.
+/// A repository above this fraction (1/n) of the corpus is split, if it has subfolders.
 const LARGEST_PART: u64 = 50;
-/// Divisor of the corpus for the smallest folder that becomes a separate repository.
+/// A folder below this fraction (1/n) of the corpus does not become a separate repository.
 const SMALLEST_PART: u64 = 1000;
 /// Largest file that the benchmark reads from a repository, in bytes.
 const READ_AT_MOST: u64 = 16 << 10;

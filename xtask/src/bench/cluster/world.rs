@@ -15,11 +15,9 @@ use crate::postgres::Postgres;
 use crate::s3::S3;
 use crate::servers::random_hex;
 
-/// Shards of the measured clusters.
 pub(crate) const SHARDS: u32 = 64;
 /// Seconds without a heartbeat after which a node counts as dead: the default.
 pub(crate) const HEARTBEAT_TIMEOUT: u64 = 10;
-/// File with the cluster key.
 const KEY: &str = "cluster.key";
 const PATIENCE: Duration = Duration::from_secs(180);
 const INDEX_DEADLINE: Duration = Duration::from_secs(1800);
@@ -67,7 +65,6 @@ impl Backing {
     }
 }
 
-/// Size of a cluster.
 #[derive(Clone, Copy)]
 pub(crate) struct Size {
     pub(crate) nodes: usize,
@@ -144,14 +141,12 @@ impl World {
         children::output(&mut self.nodes[number].command(&launch, command)).map(drop)
     }
 
-    /// Adds a node and starts it.
     pub(crate) fn add_node(&mut self) -> Result<()> {
         let number = self.nodes.len();
         self.nodes.push(Node::new(number + 1, &self.folder)?);
         self.start_node(number)
     }
 
-    /// Returns the file with the cluster key.
     pub(crate) fn key_file(&self) -> PathBuf {
         self.folder.join(KEY)
     }
@@ -192,7 +187,6 @@ impl World {
         self.nodes.iter_mut().try_for_each(Node::terminate)
     }
 
-    /// Returns the running nodes.
     pub(crate) fn running(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().filter(|node| node.is_running())
     }
@@ -296,7 +290,6 @@ impl World {
         })
     }
 
-    /// Retries until there is a value.
     pub(crate) fn wait<T>(
         &self,
         what: &str,
@@ -330,7 +323,6 @@ fn repositories(node: &Node) -> Result<BTreeMap<String, Value>> {
     Ok(list.iter().filter_map(named).collect())
 }
 
-/// A shard with its owner.
 #[derive(Clone, Debug)]
 pub(crate) struct Shard {
     pub(crate) owner: Option<String>,

@@ -21,7 +21,6 @@ use crate::paths;
 
 const START_DEADLINE: Duration = Duration::from_secs(60);
 const STOP_DEADLINE: Duration = Duration::from_secs(60);
-/// Interval between checks of a repository's state.
 const POLL: Duration = Duration::from_millis(10);
 
 /// A running `aeterna serve`, which is stopped when this is dropped.
@@ -128,7 +127,6 @@ impl Aeterna {
         Ok(())
     }
 
-    /// Requests a sync of a repository.
     pub(crate) fn sync(&self, repository: &Value) -> Result<()> {
         let id = repository["id"].as_str().context("a repository without an id")?;
         self.client.post(&format!("/api/v1/repos/{id}/sync"), &json!({}))?.json()?;
@@ -240,7 +238,6 @@ pub(crate) fn search(
     client.get("/api/v1/search", &parameters)
 }
 
-/// Matches by file.
 #[derive(Debug, Default, PartialEq)]
 struct Files {
     /// Numbers of matching lines, for files whose matches are all in the answer.

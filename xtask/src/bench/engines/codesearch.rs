@@ -34,7 +34,6 @@ pub(crate) fn index(tree: &Path, index: &Path, scratch: &Path) -> Result<Usage> 
 }
 
 impl Codesearch {
-    /// Searches the index of `tree`.
     pub(crate) fn new(tree: &Path, index: &Path) -> Result<Self> {
         Ok(Self {
             program: program("csearch")?,

@@ -43,7 +43,6 @@ pub(crate) type Matches = BTreeMap<String, u64>;
 /// Answer of an engine, and the time that it took. Parsing is deferred, so that it is not measured.
 pub(crate) struct Found {
     pub(crate) elapsed: Duration,
-    /// Parses the answer.
     pub(crate) matches: Box<dyn FnOnce() -> Result<Matches>>,
 }
 

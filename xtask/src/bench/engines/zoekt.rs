@@ -74,7 +74,6 @@ pub(crate) struct Zoekt {
 }
 
 impl Zoekt {
-    /// Serves the index in `folder`.
     pub(crate) fn serve(folder: &Path) -> Result<Self> {
         let (_, server) = programs().context("zoekt-webserver is not in PATH")?;
         let address = http::free_address()?;
@@ -95,7 +94,6 @@ impl Zoekt {
     }
 }
 
-/// Returns the request for a pattern.
 pub(crate) fn request(pattern: &Pattern, want: Want) -> serde_json::Value {
     let regex = match pattern.kind {
         Kind::Literal => super::escaped(&pattern.text),

@@ -38,7 +38,6 @@ struct Shared {
     comments: Mutex<HashMap<u64, (i64, String)>>,
 }
 
-/// Returns the word with this rank.
 pub(super) fn word(rank: u64) -> &'static str {
     static ALL: LazyLock<Vec<String>> = LazyLock::new(|| (0..WORDS).map(made).collect());
     &ALL[(rank % WORDS) as usize]

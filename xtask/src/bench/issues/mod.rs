@@ -35,13 +35,12 @@ const COMMENTS: u64 = 120;
 /// Returns the query with this number.
 type Query = fn(u64) -> String;
 
-/// What `cargo xtask bench issues` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
-    /// How many issues the forge has
+    /// Number of issues on the forge
     #[arg(long, default_value_t = 1_000_000)]
     issues: u64,
-    /// The `aeterna` to measure; the release binary is built when none is given
+    /// The `aeterna` binary to measure; default: a release build of this tree
     #[arg(long, value_name = "FILE")]
     aeterna: Option<PathBuf>,
 }
