@@ -13,6 +13,7 @@ pub(super) enum PatternType {
     Literal,
     Regexp,
     Phrase,
+    Question,
 }
 
 /// A place at which the structure of the query is invalid.
@@ -74,6 +75,14 @@ pub(super) fn tokens(input: &str, pattern_type: PatternType) -> Result<Vec<Token
     };
     while lexer.next()? {}
     Ok(lexer.tokens)
+}
+
+/// Reads the term at `start` if it has a known qualifier and a valid value. A `)` may follow it.
+pub(super) fn qualified_term(input: &str, start: usize) -> Option<Term> {
+    let mut lexer = Lexer { input, at: start, open: 1, regexp: false, tokens: Vec::new() };
+    let (name @ Name::Known(_), value_start) = lexer.name(start) else { return None };
+    let value = lexer.value(value_start, &name).ok()?;
+    Some(Term { position: start..lexer.at, name, value })
 }
 
 struct Lexer<'a> {
@@ -250,13 +259,17 @@ impl Lexer<'_> {
     /// Reads a word such as `/https?://[^/]+/`, whose regular expression contains slashes without a backslash. A path
     /// such as `/usr/lib/` does not look like a regular expression.
     fn slashes_within(&mut self, start: usize, name: &Name) -> Option<Value> {
-        if !matches!(name, Name::None | Name::Known(Qualifier::Content | Qualifier::Symbol)) {
-            return None;
-        }
         let word = self.input[start..].split(char::is_whitespace).next()?;
         let word = if self.open > 0 { word.trim_end_matches(')') } else { word };
         let source = word.strip_prefix('/')?.strip_suffix('/')?;
-        let is_regex = looks_like_regex(source) || source.contains("[^");
+        let is_regex = match name {
+            Name::None | Name::Known(Qualifier::Content | Qualifier::Symbol) => {
+                looks_like_regex(source) || source.contains("[^")
+            }
+            // `.*` and classes also occur in globs.
+            Name::Known(Qualifier::Path) => source.contains("\\."),
+            _ => false,
+        };
         if !is_regex || source.ends_with('\\') {
             return None;
         }

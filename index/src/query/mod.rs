@@ -26,6 +26,7 @@ mod options;
 mod parse;
 mod paths;
 mod qualifiers;
+pub(crate) mod question;
 pub mod regex;
 mod restate;
 mod rewrite;

@@ -10,6 +10,7 @@ use super::interpret::{Interpreter, quote};
 use super::lex::{Broken, Form, Name, PatternType, Term, Token, Value, split_name, tokens};
 use super::options::ParseOptions;
 use super::qualifiers::{self, Qualifier};
+use super::question;
 use super::rewrite::{settle_alerts, settle_error};
 use super::simplify::simplify;
 use super::tree::{Case, Filter, Matcher, Node, Pattern, QueryOptions, Scope};
@@ -29,7 +30,8 @@ pub struct Query {
 
 /// Parses a query.
 ///
-/// A text without the structure of a query, such as `printf("x");`, becomes one literal, with an alert.
+/// A text without the structure of a query, such as `printf("x");`, becomes one literal, with an alert. The tree of a
+/// query with `patterntype:question` has only its qualifiers, since its words rank documents and exclude none.
 ///
 /// # Errors
 ///
@@ -51,9 +53,9 @@ pub fn about(input: &str, options: &ParseOptions<'_>) -> About {
     if !lower.contains("type:") && !lower.contains("is:") {
         return About::Code;
     }
-    let read = find_pattern_type(input).map(|pattern_type| read(input, pattern_type, options));
-    match read {
-        Ok(Ok((tokens, _))) => About::of(&tokens),
+    let pattern_type = find_pattern_type(input).ok().filter(|kind| *kind != PatternType::Question);
+    match pattern_type.map(|pattern_type| read(input, pattern_type, options)) {
+        Some(Ok((tokens, _))) => About::of(&tokens),
         _ => About::Code,
     }
 }
@@ -71,6 +73,10 @@ pub(super) fn understand(input: &str, options: &ParseOptions<'_>) -> Result<Quer
     match read(input, pattern_type, options) {
         Ok((tokens, raw)) => interpret(input, (&tokens, &raw), pattern_type, options),
         Err(Failure::Error(error)) => Err(error),
+        Err(Failure::Broken(broken)) if pattern_type == PatternType::Question => {
+            let message = format!("in a group of qualifiers, {}", broken.reason);
+            Err(QueryError::new(ErrorCode::Unparseable, broken.position, message))
+        }
         Err(Failure::Broken(broken)) if pattern_type == PatternType::Regexp => {
             Err(QueryError::new(
                 ErrorCode::Unparseable,
@@ -89,7 +95,8 @@ pub(super) fn read(
 ) -> Result<(Vec<Token>, Raw), Failure> {
     let tokens = match pattern_type {
         PatternType::Phrase => phrase(input),
-        _ => tokens(input, pattern_type)?,
+        PatternType::Question => question::split(input).tokens,
+        PatternType::Literal | PatternType::Regexp => tokens(input, pattern_type)?,
     };
     let raw = group(&tokens, options)?;
     Ok((tokens, raw))
@@ -101,6 +108,9 @@ fn interpret(
     pattern_type: PatternType,
     options: &ParseOptions<'_>,
 ) -> Result<Query, QueryError> {
+    if pattern_type == PatternType::Question {
+        question::check(input, tokens)?;
+    }
     let mut interpreter = Interpreter {
         input,
         options,
@@ -114,7 +124,9 @@ fn interpret(
     };
     let mut root = interpreter.scope(raw, Case::Insensitive, false)?;
     interpreter.check_misfits()?;
-    alternatives::ungrouped(tokens, &mut interpreter);
+    if pattern_type != PatternType::Question {
+        alternatives::ungrouped(tokens, &mut interpreter);
+    }
     if pattern_type == PatternType::Literal {
         command_line::excluded_options(tokens, &mut interpreter);
     }
@@ -140,7 +152,8 @@ pub(super) fn find_pattern_type(input: &str) -> Result<PatternType, QueryError> 
             continue;
         }
         return match value.to_ascii_lowercase().as_str() {
-            "literal" => Ok(PatternType::Literal),
+            "literal" | "exact" => Ok(PatternType::Literal),
+            "question" | "nls" => Ok(PatternType::Question),
             "regexp" => Ok(PatternType::Regexp),
             "phrase" => Ok(PatternType::Phrase),
             other => {
@@ -148,7 +161,7 @@ pub(super) fn find_pattern_type(input: &str) -> Result<PatternType, QueryError> 
                 let error = QueryError::new(
                     ErrorCode::InvalidValue,
                     at..at + value.len(),
-                    "`patterntype:` is `literal`, `regexp` or `phrase`",
+                    "`patterntype:` is `question`, `exact`, `literal`, `regexp` or `phrase`",
                 );
                 let instead = match other {
                     "regex" | "re" => "regexp",
@@ -212,7 +225,7 @@ fn phrase(input: &str) -> Vec<Token> {
     found
 }
 
-fn shifted(token: Token, by: usize) -> Token {
+pub(super) fn shifted(token: Token, by: usize) -> Token {
     let shift = |range: std::ops::Range<usize>| range.start + by..range.end + by;
     match token {
         Token::Open(at) => Token::Open(at + by),
@@ -230,14 +243,26 @@ fn shifted(token: Token, by: usize) -> Token {
 
 /// Returns a query for a text whose structure is invalid.
 fn whole_literal(input: &str, broken: &Broken) -> Query {
-    let text = input.trim();
-    let start = input.len() - input.trim_start().len();
+    // Programs add this qualifier to either end of any query, which must not change the text.
+    let is_exact = |word: &str| word.eq_ignore_ascii_case("patterntype:exact");
+    let mut text = input.trim();
+    if let Some((rest, _)) =
+        text.rsplit_once(char::is_whitespace).filter(|(_, last)| is_exact(last))
+    {
+        text = rest.trim_end();
+    }
+    let end = input.len() - input.trim_start().len() + text.len();
+    if let Some((_, rest)) =
+        text.split_once(char::is_whitespace).filter(|(first, _)| is_exact(first))
+    {
+        text = rest.trim_start();
+    }
     Query {
         root: Node::Pattern(Pattern {
             matcher: Matcher::Literal(text.to_owned()),
             case: Case::Insensitive,
             scope: Scope::Either,
-            position: start..start + text.len(),
+            position: end - text.len()..end,
         }),
         options: QueryOptions::default(),
         alerts: vec![Alert {

@@ -172,7 +172,7 @@ pub(crate) fn candidates<'a>(
     };
     let mut omitted = finder.omitted(&left, &filters, &paths);
     if let Some(withheld) = withheld
-        && query.atoms.iter().any(|atom| atom.in_content)
+        && query.searches_text()
     {
         let withheld = finder.left_by_filters(&query.expr, &filters, &withheld).count();
         omitted.extend((withheld > 0).then(|| (OmitReason::Missing, u64::from(withheld))));
@@ -382,7 +382,7 @@ impl Finder<'_, '_> {
 
     /// Counts the documents without content in the index that might match with it.
     fn omitted(&self, left: &Bits, filters: &[Bits], paths: &[Bits]) -> Vec<(OmitReason, u64)> {
-        if left.is_empty() || !self.query.atoms.iter().any(|atom| atom.in_content) {
+        if left.is_empty() || !self.query.searches_text() {
             return Vec::new();
         }
         let omitted = self.loaded.segment.omitted(&self.view);

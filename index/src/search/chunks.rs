@@ -16,6 +16,8 @@ pub(crate) struct ChunkOptions {
     pub(crate) hits: usize,
     /// Whether every match in a long line gets a chunk, and not only the first.
     pub(crate) every_hit: bool,
+    /// Start and end of bytes within one piece whose lines are returned with those of the matches.
+    pub(crate) passage: Option<(u32, u32)>,
 }
 
 /// Maximum size of a chunk, in lines of the maximum length.
@@ -237,7 +239,11 @@ fn cut(
 ) -> Result<(), Interrupted> {
     let text = stretch.text();
     let mut cursor = Cursor::new(stretch);
-    let mut lines = Lines { text, context: options.context_lines, last: None };
+    let passage = options.passage.map(|(start, end)| {
+        let place = |at: u32| (at.saturating_sub(stretch.offset) as usize).min(text.len());
+        line_start(text, place(start))..line_end(text, place(end))
+    });
+    let mut lines = Lines { text, context: options.context_lines, passage, last: None };
     let mut group = Group::default();
     let mut index = 0;
     // End of the previous chunk.
@@ -315,6 +321,8 @@ impl Group {
 struct Lines<'a> {
     text: &'a [u8],
     context: usize,
+    /// Lines that belong to the context of every hit.
+    passage: Option<Range<usize>>,
     /// Line of the last hit and the lines around it, if the hit is within one line.
     last: Option<(Range<usize>, Range<usize>)>,
 }
@@ -339,6 +347,9 @@ impl Lines<'_> {
             if around.end < text.len() {
                 around.end = line_end(text, around.end + 1);
             }
+        }
+        if let Some(passage) = &self.passage {
+            around = around.start.min(passage.start)..around.end.max(passage.end);
         }
         let is_in_one = memchr::memchr(b'\n', &text[range]).is_none();
         self.last = is_in_one.then(|| (line, around.clone()));
@@ -488,8 +499,13 @@ mod tests {
         let range = 0..text.len();
         let bytes = Arc::new(text.into_bytes());
         let stretch = Stretch { bytes, range, offset: 0, line: 0, column: 0 };
-        let options =
-            ChunkOptions { context_lines: 2, line_bytes: 2_048, hits: usize::MAX, every_hit: true };
+        let options = ChunkOptions {
+            context_lines: 2,
+            line_bytes: 2_048,
+            hits: usize::MAX,
+            every_hit: true,
+            passage: None,
+        };
         let mut chunks = Vec::new();
         assert!(cut(&stretch, &hits, options, |_, _| Ok(None), &mut chunks).is_ok());
         let ranges: Vec<MatchRange> =

@@ -6,6 +6,7 @@ use memchr::memmem::Finder;
 
 use crate::languages::Language;
 use crate::plan::{GramExpr, Plan, plan};
+use crate::query::question::question_text;
 use crate::query::tree::{
     Case, Filter, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
 };
@@ -19,6 +20,7 @@ use crate::trigram::fold;
 
 use super::expression::Expression;
 use super::pace::{Pace, Stopped};
+use super::question::Question;
 use super::response::{Alert, SearchError};
 use super::weights::Weights;
 use super::wording::Wording;
@@ -171,6 +173,8 @@ pub(crate) struct Compiled {
     /// Relations between the words of the query.
     pub(crate) wording: Wording,
     pub(crate) weights: Weights,
+    /// The words of a question. `expr` has only its qualifiers.
+    pub(crate) question: Option<Question>,
 }
 
 impl From<QueryError> for SearchError {
@@ -198,6 +202,13 @@ impl From<crate::query::Alert> for Alert {
 pub(crate) fn compile_query(text: &str) -> Result<Compiled, SearchError> {
     let query = parse(text, &ParseOptions::new(&Linguist))?;
     let root = simplify(query.root);
+    let words = question_text(text).filter(|words| !words.is_empty());
+    let question = words.map(|words| Question::new(&words));
+    let tree = match &question {
+        Some(question) if root == Node::All => question.to_string(),
+        Some(question) => format!("(and {question} {root})"),
+        None => root.to_string(),
+    };
     let mut compiled = Compiled {
         expr: Expr::All,
         atoms: Vec::new(),
@@ -210,9 +221,10 @@ pub(crate) fn compile_query(text: &str) -> Result<Compiled, SearchError> {
             .into_iter()
             .map(|(filter, alert)| (filter, alert.into()))
             .collect(),
-        tree: root.to_string(),
+        tree,
         wording: Wording::default(),
         weights: Weights::default(),
+        question,
     };
     compiled.expr = compiled.lower(root, true)?;
     compiled.wording = Wording::of(&compiled.expr, &compiled.atoms, text);
@@ -225,6 +237,11 @@ impl Compiled {
         let asks =
             |ready: &Ready| matches!(ready, Ready::Other(Filter::Author(_) | Filter::Updated(_)));
         self.filters.iter().any(asks)
+    }
+
+    /// Returns whether documents without their text in the index may be missing from the results.
+    pub(crate) fn searches_text(&self) -> bool {
+        self.question.is_some() || self.atoms.iter().any(|atom| atom.in_content)
     }
 
     pub(crate) fn reads_content(&self) -> bool {

@@ -17,9 +17,11 @@ use super::hands::Hands;
 use super::kept::Kept;
 use super::key::RankKey;
 use super::left_out::{outdated_symbols, reasons, refuse_incomplete};
+use super::order::Order;
 use super::output::Output;
 use super::pace::Pace;
 use super::pin::{Pinned, not_open, pin};
+use super::question::Shortlist;
 use super::repositories::{count_repositories, unknown_attributes};
 use super::response::{
     Count, Explain, Match, SearchError, SearchRequest, SearchResponse, SkipReason, Skipped,
@@ -86,7 +88,7 @@ impl Mode {
         let repositories = query.options.result_type == ResultType::Repository
             || query.options.select == Some(Select::Repository);
         let symbols = query.wants_symbols();
-        let exhaustive = all || request.facets || repositories;
+        let exhaustive = all || request.facets || repositories || query.question.is_some();
         Self {
             exhaustive,
             page: page(&query.options, request),
@@ -178,14 +180,31 @@ impl Searcher {
             let segments = all_candidates(&query, &mode, states, request, sharing, &mut skipped)?;
             query.alerts.extend(definitions::alert(&query, &segments));
             sort_by_cost(&mut query.expr, &segments);
-            let order = order_of(&query, &mode, &segments, &hands)?;
-            let (query, segments) = candidates.get_or_init(|| (query, segments));
+            let (order, shortlist) = match &query.question {
+                Some(question) => {
+                    let shortlist = Shortlist::new(&query, question, &segments, &hands)?;
+                    (Order::of(&segments, shortlist.candidates()), Some(shortlist))
+                }
+                None => (order_of(&query, &mode, &segments, &hands)?, None),
+            };
+            let (query, segments, shortlist) =
+                candidates.get_or_init(|| (query, segments, shortlist));
             steps.end("candidates");
 
             let (mode, budget, snapshots, hands) = (&mode, &budget, &*snapshots, &hands);
-            let kept = &kept;
-            let running =
-                Running { query, mode, request, snapshots, segments, budget, output, hands, kept };
+            let (kept, shortlist) = (&kept, shortlist.as_ref());
+            let running = Running {
+                query,
+                mode,
+                request,
+                snapshots,
+                segments,
+                budget,
+                output,
+                hands,
+                kept,
+                shortlist,
+            };
             let collector = Collector::new(running)?;
             let windows = Windows::new(running, order, &cursor)?;
             let mut serving = Serving {
@@ -315,11 +334,14 @@ impl<'a> Serving<'a> {
     fn response(&self, page: Page, results: Vec<Match>) -> SearchResponse {
         let Self { cursor, collector, steps, .. } = self;
         let running = collector.running;
-        let Running { query, request, segments, budget, .. } = running;
+        let Running { query, request, segments, budget, shortlist, .. } = running;
         let skipped: Vec<Skipped> = self.skipped.iter().cloned().chain(reasons(running)).collect();
         let stopped = budget.stopped().is_some();
-        let all_looked_at =
-            page.looked_at == page.of && !stopped && !skipped.iter().any(Skipped::hides_documents);
+        let is_cut = shortlist.is_some_and(|shortlist| shortlist.is_cut);
+        let all_looked_at = page.looked_at == page.of
+            && !stopped
+            && !is_cut
+            && !skipped.iter().any(Skipped::hides_documents);
         let at = |(window, within)| Cursor { window, within, ..(*cursor).clone() }.encode();
         let next = page.next.filter(|_| !stopped).map(at);
         let pinned = if stopped { String::new() } else { at((0, 0)) };
@@ -330,7 +352,8 @@ impl<'a> Serving<'a> {
             candidates: page.of as u64,
             verified: page.looked_at as u64,
             bytes_read: budget.bytes(),
-            posting_bytes: segments.iter().map(SegmentCandidates::posting_bytes).sum(),
+            posting_bytes: segments.iter().map(SegmentCandidates::posting_bytes).sum::<u64>()
+                + shortlist.map_or(0, |shortlist| shortlist.posting_bytes),
         });
         let mut counts = collector.counts(all_looked_at && cursor.window == 0);
         if let Some(Count { value, relation }) = self.repositories {

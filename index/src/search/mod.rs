@@ -27,6 +27,7 @@ mod output;
 mod pace;
 mod parts;
 mod pin;
+mod question;
 mod rank;
 mod rank_tickets;
 mod repositories;
@@ -54,6 +55,7 @@ pub use held::Held;
 pub use key::RankKey;
 pub use output::{Output, Ranked};
 pub use parts::SearchedPart;
+pub use question::{Intent, intent};
 pub use response::{
     Alert, Chunk, Count, Counts, Decoded, EVERY_ACCOUNT, Explain, FACET_VALUES, FacetValue, Facets,
     Limits, Match, MatchKind, MatchRange, NotInIndex, Position, Progress, Relation, SearchError,

@@ -77,6 +77,19 @@ impl Order {
         order
     }
 
+    /// Returns these candidates, by segment and document.
+    pub(crate) fn of(
+        segments: &[SegmentCandidates],
+        candidates: impl Iterator<Item = Candidate>,
+    ) -> Self {
+        let mut sets: Vec<Bits> =
+            segments.iter().map(|segment| Bits::none(segment.left.len())).collect();
+        candidates.for_each(|one| sets[one.segment as usize].insert(one.document));
+        let mut order = Self::default();
+        (0..).zip(sets).for_each(|(number, documents)| order.push(Class::new(number, documents)));
+        order
+    }
+
     /// Orders candidates by prior. The order is empty until [`Order::read_more`] reads the first segments.
     pub(crate) fn by_prior(
         query: &Compiled,

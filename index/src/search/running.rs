@@ -14,6 +14,7 @@ use super::key::{DocumentKey, RankKey};
 use super::output::Output;
 use super::pace::Pace;
 use super::parts::SearchedPart;
+use super::question::Shortlist;
 use super::response::{Chunk, Match, MatchKind, SearchRequest, SymbolHit};
 use super::verify::{Interrupted, Verified, Verifier};
 use crate::IndexError;
@@ -33,6 +34,8 @@ pub(crate) struct Running<'a> {
     pub(crate) output: Option<&'a dyn Output>,
     pub(crate) hands: &'a Hands<'a>,
     pub(crate) kept: &'a Kept,
+    /// The documents to read, if the query is a question.
+    pub(crate) shortlist: Option<&'a Shortlist>,
 }
 
 impl<'a> Running<'a> {
@@ -162,6 +165,7 @@ impl<'a> Running<'a> {
                 line_bytes: self.request.limits.line_bytes,
                 hits: self.matches_of_result(),
                 every_hit: self.mode.symbols,
+                passage: verified.passage.as_ref().map(|bytes| (bytes.start, bytes.end)),
             };
             result.chunks = verifier.chunks(verified, options)?;
             let ranges: usize = result.chunks.iter().map(|chunk| chunk.ranges.len()).sum();

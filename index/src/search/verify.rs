@@ -54,6 +54,8 @@ pub(crate) struct Verified {
     pub(crate) count: u64,
     pub(crate) lines: u64,
     pub(crate) path_ranges: Vec<(u32, u32)>,
+    /// For a question, the bytes whose lines are shown. The hits lie in these lines.
+    pub(crate) passage: Option<Range<u32>>,
     pub(crate) score: f32,
     /// The result as its output wrote it, if that happened during verification.
     pub(crate) written: Option<Vec<u8>>,
@@ -146,9 +148,7 @@ impl<'a> Verifier<'a> {
         segment: u32,
         document: u32,
     ) -> Result<Option<Verified>, Interrupted> {
-        self.found.clear();
-        self.found.resize(self.query.atoms.len(), None);
-        if !self.holds(&self.query.expr, segment, document)? {
+        if !self.satisfies(segment, document)? {
             return Ok(None);
         }
         for number in 0..self.query.atoms.len() {
@@ -163,12 +163,20 @@ impl<'a> Verifier<'a> {
             count: 0,
             lines: 0,
             path_ranges: self.path_ranges(segment, document)?,
+            passage: None,
             score: 0.0,
             written: None,
         };
         self.merge_hits(&mut verified)?;
         verified.score = self.score(&verified)?;
         Ok(Some(verified))
+    }
+
+    /// Returns whether a document satisfies the query.
+    pub(super) fn satisfies(&mut self, segment: u32, document: u32) -> Result<bool, Interrupted> {
+        self.found.clear();
+        self.found.resize(self.query.atoms.len(), None);
+        self.holds(&self.query.expr, segment, document)
     }
 
     fn holds(&mut self, expr: &'a Expr, segment: u32, document: u32) -> Result<bool, Interrupted> {

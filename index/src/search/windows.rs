@@ -172,7 +172,14 @@ impl<'a> Windows<'a> {
         collector: &mut Collector,
     ) -> Result<vec::IntoIter<Verified>, IndexError> {
         let window = self.window(self.start)?;
-        let found = self.verify(&window)?;
+        let found = match self.running.query.question.as_ref().zip(self.running.shortlist) {
+            Some((question, shortlist)) if self.start == 0 => {
+                shortlist.answer(question, self.running)?
+            }
+            // The shortlist is the only window.
+            Some(_) => Vec::new(),
+            None => self.verify(&window)?,
+        };
         self.looked_at = self.start + window.len();
         self.tell();
         let mut ready = collector.take_window(found).into_iter();

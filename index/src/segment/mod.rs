@@ -332,8 +332,16 @@ impl<'a> View<'a> {
     }
 
     pub(crate) fn path(&self, document: u32) -> &'a [u8] {
-        let start = if document == 0 { 0 } else { self.documents.get(document - 1).path_end };
-        &self.paths[start as usize..self.documents.get(document).path_end as usize]
+        self.paths(document..document + 1)
+    }
+
+    /// Returns the paths of adjacent documents, one after another.
+    pub(crate) fn paths(&self, documents: Range<u32>) -> &'a [u8] {
+        let before = |document: u32| match document.checked_sub(1) {
+            Some(previous) => self.documents.get(previous).path_end as usize,
+            None => 0,
+        };
+        &self.paths[before(documents.start)..before(documents.end)]
     }
 
     /// Returns the content id of a blob. After a merge of both lengths, short ids are padded with zeros. No long id

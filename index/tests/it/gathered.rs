@@ -157,7 +157,7 @@ fn gather(
     (taken.collect(), gather.finish(Duration::from_secs(1)))
 }
 
-fn all_pages(
+pub fn all_pages(
     set: &ShardSet,
     parts: &[Vec<u32>],
     request: &SearchRequest,

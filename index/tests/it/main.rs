@@ -29,6 +29,7 @@ mod query_rows_habits;
 mod query_rows_language;
 mod query_simplify;
 mod query_support;
+mod questions;
 mod ranked;
 mod repositories;
 mod shards;

@@ -1,0 +1,40 @@
+//! Decides whether a query is a question, an exact search, or may be either.
+
+use super::terms::is_stop_word;
+use crate::query::ParseOptions;
+use crate::query::question::{plain_words, question_text};
+use crate::search::compile::Linguist;
+
+/// How a query is to be searched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Intent {
+    /// Only exact matches make sense, or the query asks for them with `patterntype:`.
+    Exact,
+    /// The query is searched exactly, but consists of plain words. Putting `patterntype:question` before it finds files
+    /// with most of them.
+    Either,
+    /// The query has `patterntype:question`.
+    Question,
+}
+
+/// Returns how a query is to be searched. It compiles no pattern, and does not check the values of qualifiers.
+///
+/// ```
+/// use aeterna_index::search::{Intent, intent};
+///
+/// assert_eq!(intent("how are retries delayed? lang:go"), Intent::Either);
+/// assert_eq!(intent("patterntype:question retries"), Intent::Question);
+/// assert_eq!(intent("/retr(y|ies)/ delay"), Intent::Exact);
+/// ```
+pub fn intent(query: &str) -> Intent {
+    if question_text(query).is_some() {
+        return Intent::Question;
+    }
+    let words = plain_words(query, &ParseOptions::new(&Linguist));
+    match words.iter().filter(|word| !is_stop_word(word)).count() {
+        0 => Intent::Exact,
+        // "How does paging work" has only one word that is searched for.
+        1 if words.len() < 3 => Intent::Exact,
+        _ => Intent::Either,
+    }
+}

@@ -1,0 +1,72 @@
+//! Compares a question with the path of a document.
+
+use super::scan::{Occurrence, scan, singular};
+use super::terms::{MAX_TERMS, Question};
+use super::weights::Signals;
+use crate::languages::is_example;
+
+/// Names of files that stand for their folder.
+const FOLDER_FILES: [&[u8]; 5] = [b"mod", b"index", b"__init__", b"init", b"lib"];
+/// Names of folders with code that is kept for earlier versions.
+const LEGACY_FOLDERS: [&[u8]; 4] = [b"compat", b"_compat", b"legacy", b"deprecated"];
+
+/// Returns the start of the file's name in a path.
+pub(super) fn name_start(path: &[u8]) -> usize {
+    memchr::memrchr(b'/', path).map_or(0, |slash| slash + 1)
+}
+
+/// Sets the signals of a path, and returns the terms in it. `weights` are those of the terms.
+pub(super) fn add_signals(
+    question: &Question,
+    weights: &[f32],
+    path: &[u8],
+    signals: &mut Signals,
+) -> Vec<Occurrence> {
+    let file = name_start(path);
+    let parent = name_start(&path[..file.saturating_sub(1)]);
+    let end = memchr::memrchr(b'.', &path[file..]).filter(|dot| *dot > 0);
+    let end = end.map_or(path.len(), |dot| file + dot);
+    let is_folder_file = file > 0 && FOLDER_FILES.contains(&&path[file..end]);
+    let name = if is_folder_file { parent..file - 1 } else { file..end };
+
+    let found = scan(question, path, &mut Vec::new());
+    let (mut in_name, mut in_parent, mut in_path) =
+        ([0f32; MAX_TERMS], [0f32; MAX_TERMS], [0f32; MAX_TERMS]);
+    let mut matched = 0.0;
+    for one in &found {
+        let (start, term) = (one.start as usize, usize::from(one.term));
+        in_path[term] = in_path[term].max(one.strength);
+        if name.contains(&start) {
+            in_name[term] = in_name[term].max(one.strength);
+            matched += (one.end - one.start) as f32 * one.strength.sqrt();
+        } else if (parent..file).contains(&start) {
+            in_parent[term] = in_parent[term].max(one.strength);
+        }
+    }
+    let sum = |strengths: &[f32]| strengths.iter().zip(weights).map(|(a, b)| a * b).sum::<f32>();
+    let name = letters(&path[name]);
+    let share = (matched / name.len().max(1) as f32).min(1.0);
+    signals.file_name = sum(&in_name);
+    signals.file_name_share = share;
+    signals.file_name_fit = signals.file_name * share;
+    signals.parent_folder = sum(&in_parent);
+    signals.path = sum(&in_path);
+    let named = question
+        .names
+        .iter()
+        .filter(|one| singular(&letters(one.written.as_bytes())) == singular(&name));
+    signals.named_file = named.map(|one| one.weight).fold(0.0, f32::max);
+
+    let folders = || path[..file].split(|byte| *byte == b'/');
+    signals.folder_file = f32::from(is_folder_file);
+    signals.depth = (folders().count() as f32).ln();
+    signals.legacy = f32::from(folders().any(|folder| LEGACY_FOLDERS.contains(&folder)));
+    signals.header = f32::from(path.ends_with(b".h"));
+    signals.example = f32::from(!question.wants_examples && is_example(path));
+    found
+}
+
+/// Returns a name in lower case and without separators, so that `TimerWheel` equals `timer_wheel`.
+fn letters(name: &[u8]) -> Vec<u8> {
+    name.iter().filter(|byte| !byte.is_ascii_punctuation()).map(u8::to_ascii_lowercase).collect()
+}

@@ -1,0 +1,294 @@
+//! Selects the documents that are read for a question, by an estimate of their score.
+
+use std::cmp::Ordering;
+
+use super::lookup::Lookup;
+use super::read::{MAX_PIECES, Reading};
+use super::score::{Scorer, kind_signals, saturated, term_weights};
+use super::terms::{MAX_TERMS, Question, TermSet, members};
+use super::weights::PARAMETERS;
+use crate::IndexError;
+use crate::bits::Bits;
+use crate::search::candidates::SegmentCandidates;
+use crate::search::compile::Compiled;
+use crate::search::hands::Hands;
+use crate::search::order::Candidate;
+use crate::search::running::Running;
+use crate::search::verify::{Interrupted, Verified};
+use crate::segment::block::UNIT_BYTES;
+
+/// Maximum number of documents that are read, and so of results.
+const MAX_DOCUMENTS: usize = 300;
+/// Content that is read, in bytes. The last document may exceed it.
+const MAX_BYTES: usize = 3 << 20;
+/// Number of best pieces whose documents are estimated, besides those with a term in their name.
+const ESTIMATED_PIECES: u64 = 4_000;
+/// Number of levels into which units are divided by the weight of their terms.
+const LEVELS: usize = 256;
+/// Number of documents that a thread reads at a time.
+const BATCH: usize = 8;
+
+/// The documents to read.
+pub(crate) struct Shortlist {
+    /// The documents, in the order of their contents.
+    entries: Vec<Entry>,
+    /// Terms that each unit may contain, by segment.
+    units: Vec<Vec<TermSet>>,
+    /// Weights of the terms, by their rarity in the trigram lists.
+    weights: SetWeights,
+    /// Number of pieces in the visible documents that pass the filters.
+    pieces: u64,
+    /// Number of those that may contain each term.
+    frequencies: Vec<u64>,
+    /// Whether documents that may contain a term were left out.
+    pub(crate) is_cut: bool,
+    /// Bytes read from trigram lists.
+    pub(crate) posting_bytes: u64,
+}
+
+#[derive(Clone, Copy)]
+struct Entry {
+    candidate: Candidate,
+    estimate: f32,
+    /// Content to read, in bytes.
+    bytes: usize,
+}
+
+/// The sum of the terms' weights for any set of terms, with one table for each byte of a set.
+pub(super) struct SetWeights([[f32; 256]; MAX_TERMS.div_ceil(8)]);
+
+impl SetWeights {
+    fn new(weights: &[f32]) -> Self {
+        Self(std::array::from_fn(|byte| {
+            std::array::from_fn(|set| {
+                members(set as TermSet).filter_map(|bit| weights.get(8 * byte + bit)).sum()
+            })
+        }))
+    }
+
+    pub(super) fn of(&self, set: TermSet) -> f32 {
+        self.0.iter().zip(set.to_le_bytes()).map(|(table, byte)| table[usize::from(byte)]).sum()
+    }
+
+    fn level(&self, set: TermSet) -> usize {
+        ((self.of(set) * LEVELS as f32) as usize).min(LEVELS - 1)
+    }
+}
+
+impl Shortlist {
+    /// Selects documents. Call it within [`Hands::run`].
+    pub(crate) fn new(
+        query: &Compiled,
+        question: &Question,
+        segments: &[SegmentCandidates],
+        hands: &Hands,
+    ) -> Result<Self, IndexError> {
+        let look_up = |(): &mut (), number: usize| {
+            let scope = &segments[number].read_lists(query)?.may;
+            let is_searched = !scope.is_empty() && !question.terms.is_empty();
+            let lookup = is_searched.then(|| Lookup::new(question, &segments[number], scope));
+            Ok(lookup.transpose()?.map(|lookup| (number, lookup)))
+        };
+        let lookups = hands.map((0..segments.len()).collect(), 1, || (), look_up);
+        let lookups: Vec<(usize, Lookup)> =
+            lookups.into_iter().filter_map(Result::transpose).collect::<Result<_, IndexError>>()?;
+        let all = || lookups.iter().map(|(_, lookup)| lookup);
+        let pieces = all().flat_map(|lookup| &lookup.pieces).map(|count| u64::from(*count)).sum();
+        let frequency = |term| all().map(|lookup| lookup.frequencies[term]).sum();
+        let frequencies: Vec<u64> = (0..question.terms.len()).map(frequency).collect();
+        let listed = frequencies.iter().map(|frequency| *frequency as f32);
+        let weights = SetWeights::new(&term_weights(question, pieces, listed, PARAMETERS.rarity));
+
+        let (level, is_cut) = lowest_level(all(), &weights);
+        let estimate = |(): &mut (), (number, lookup): &(usize, Lookup)| {
+            Estimator { question, lookup, weights: &weights }.best(*number as u32, level)
+        };
+        let mut entries = hands.map(lookups.iter().collect(), 1, || (), estimate).concat();
+        let estimated = entries.len();
+        keep_best(&mut entries, segments);
+        let posting_bytes = all().map(|lookup| lookup.bytes).sum();
+        let mut units = vec![Vec::new(); segments.len()];
+        lookups.into_iter().for_each(|(number, lookup)| units[number] = lookup.units);
+        let is_cut = is_cut || entries.len() < estimated;
+        Ok(Self { entries, units, weights, pieces, frequencies, is_cut, posting_bytes })
+    }
+
+    pub(crate) fn candidates(&self) -> impl Iterator<Item = Candidate> + '_ {
+        self.entries.iter().map(|entry| entry.candidate)
+    }
+
+    /// Reads and scores the documents. Returns those that contain a term. Call it within [`Hands::run`].
+    pub(crate) fn answer(
+        &self,
+        question: &Question,
+        running: Running,
+    ) -> Result<Vec<Verified>, IndexError> {
+        let read = running.hands.map(
+            self.candidates().collect(),
+            BATCH,
+            || (running.verifier(0), Vec::new()),
+            |(verifier, buffer), candidate: Candidate| {
+                let units = &self.units[candidate.segment as usize];
+                Reading::new(question, verifier, candidate, (units, &self.weights), buffer)
+            },
+        );
+        let mut readings = Vec::with_capacity(read.len());
+        for reading in read {
+            match reading {
+                Ok(reading) => readings.extend(reading),
+                Err(Interrupted::Budget) => {}
+                Err(Interrupted::Index(error)) => return Err(error),
+            }
+        }
+        let scorer = Scorer::new(question, self.pieces, &self.corrected_frequencies(&readings));
+        let score = |(): &mut (), reading: Reading| {
+            scorer.score(&running.segments[reading.candidate.segment as usize], &reading)
+        };
+        Ok(running.hands.map(readings, BATCH, || (), score).into_iter().flatten().collect())
+    }
+
+    /// Returns the number of pieces that contain each term. Trigram lists overstate it, by as much in the pieces that
+    /// were not read as in those that were.
+    fn corrected_frequencies(&self, readings: &[Reading]) -> Vec<f32> {
+        let (mut listed, mut found) = ([0f32; MAX_TERMS], [0f32; MAX_TERMS]);
+        for piece in readings.iter().flat_map(|reading| &reading.pieces) {
+            members(piece.listed).for_each(|term| listed[term] += 1.0);
+            members(piece.found).for_each(|term| found[term] += 1.0);
+        }
+        let corrected = self.frequencies.iter().enumerate().map(|(term, frequency)| {
+            let unread = (*frequency as f32 - listed[term]).max(0.0);
+            found[term] + unread * ((found[term] + 1.0) / (listed[term] + 2.0)).min(1.0)
+        });
+        corrected.collect()
+    }
+}
+
+/// Returns the level of the worst unit among the best [`ESTIMATED_PIECES`], and whether worse units have terms.
+fn lowest_level<'a>(
+    lookups: impl Iterator<Item = &'a Lookup<'a>>,
+    weights: &SetWeights,
+) -> (usize, bool) {
+    let mut counts = [0; LEVELS];
+    for lookup in lookups {
+        for (terms, pieces) in lookup.units.iter().zip(&lookup.pieces) {
+            if *terms != 0 {
+                counts[weights.level(*terms)] += u64::from(*pieces);
+            }
+        }
+    }
+    let mut above = 0;
+    let level = counts.iter().rposition(|count| {
+        above += count;
+        above >= ESTIMATED_PIECES
+    });
+    let level = level.unwrap_or(0);
+    (level, counts[..level].iter().any(|count| *count > 0))
+}
+
+/// Keeps the best entries that the budget allows, and sorts them by the place of their contents. Ties are decided
+/// regardless of the segment, since hidden repositories influence which segments are merged.
+fn keep_best(entries: &mut Vec<Entry>, segments: &[SegmentCandidates]) {
+    let identity = |entry: &Entry| {
+        let Candidate { segment, document } = entry.candidate;
+        let view = &segments[segment as usize].view;
+        let record = view.documents.get(document);
+        let repository = view.segment.meta.repositories[record.repository as usize];
+        (repository, view.path(document), view.content_id(record.blob).ok())
+    };
+    let order = |a: &Entry, b: &Entry| {
+        b.estimate.total_cmp(&a.estimate).then_with(|| identity(a).cmp(&identity(b)))
+    };
+    truncate(entries, MAX_DOCUMENTS, order);
+    entries.sort_by(order);
+    let mut bytes = 0;
+    entries.retain(|entry| {
+        let has_room = bytes < MAX_BYTES;
+        bytes += entry.bytes;
+        has_room
+    });
+    entries.sort_by_cached_key(|Entry { candidate, .. }| {
+        let blob = segments[candidate.segment as usize].blob_of(candidate.document);
+        (candidate.segment, blob.first_piece)
+    });
+}
+
+/// Keeps the first `most` entries in an order, unsorted.
+fn truncate(entries: &mut Vec<Entry>, most: usize, order: impl Fn(&Entry, &Entry) -> Ordering) {
+    if entries.len() > most {
+        entries.select_nth_unstable_by(most, order);
+        entries.truncate(most);
+    }
+}
+
+/// Estimates the scores of the documents of one segment.
+struct Estimator<'a> {
+    question: &'a Question,
+    lookup: &'a Lookup<'a>,
+    weights: &'a SetWeights,
+}
+
+impl Estimator<'_> {
+    /// Returns the best documents, and one more if there are more. Only units from `level` on contribute documents.
+    fn best(&self, segment: u32, level: usize) -> Vec<Entry> {
+        let documents = self.documents(level);
+        let entries = documents.iter().map(|document| self.entry(Candidate { segment, document }));
+        let mut entries = entries.collect();
+        // Documents are numbered by repository, path and content.
+        truncate(&mut entries, MAX_DOCUMENTS + 1, |a, b| {
+            b.estimate.total_cmp(&a.estimate).then(a.candidate.document.cmp(&b.candidate.document))
+        });
+        entries
+    }
+
+    fn documents(&self, level: usize) -> Bits {
+        let Lookup { segment, scope, units, in_name, defining, named, .. } = self.lookup;
+        let of_units = segment.loaded.segment.unit_documents(&segment.view);
+        let mut documents = Bits::none(scope.len());
+        let mut add = |unit| of_units.of(unit).iter().for_each(|one| documents.insert(*one));
+        for (unit, terms) in (0..).zip(units) {
+            if *terms != 0 && self.weights.level(*terms) >= level {
+                add(unit);
+            }
+        }
+        if level == 0 {
+            (0..segment.view.unlisted.len()).for_each(|at| add(segment.view.unlisted.get(at)));
+        }
+        in_name.iter().chain(defining).chain(named).for_each(|set| documents.or(set));
+        documents.and(scope);
+        documents
+    }
+
+    fn entry(&self, candidate: Candidate) -> Entry {
+        let Lookup { segment, units, in_name, in_folder, defining, named, .. } = self.lookup;
+        let blob = segment.blob_of(candidate.document);
+        let (mut best, mut counts, mut all) = (0f32, [0f32; MAX_TERMS], 0);
+        for piece in blob.piece_range() {
+            let terms = units[segment.view.pieces.get(piece).unit as usize];
+            best = best.max(self.weights.of(terms));
+            members(terms).for_each(|term| counts[term] += 1.0);
+            all |= terms;
+        }
+        let half = 0.5 + 0.25 * blob.pieces as f32;
+        let spread =
+            members(all).map(|term| self.weights.of(1 << term) * saturated(counts[term], half));
+        let weight = |sets: &[Bits]| {
+            let holding =
+                sets.iter().enumerate().filter(|(_, set)| set.contains(candidate.document));
+            self.weights.of(holding.fold(0, |terms, (term, _)| terms | 1 << term))
+        };
+        let names = self.question.names.iter().zip(named);
+        let names = names.filter(|(_, set)| set.contains(candidate.document));
+        // The terms of a unit may be those of its other documents.
+        let own_share = (blob.length as f32 / UNIT_BYTES as f32).min(1.0);
+        let estimate = PARAMETERS.estimated_unit * best
+            + PARAMETERS.estimated_spread * spread.sum::<f32>()
+            + PARAMETERS.estimated_share * best * own_share.sqrt()
+            + PARAMETERS.estimated_name * weight(in_name)
+            + PARAMETERS.estimated_folder * weight(in_folder)
+            + PARAMETERS.estimated_definition * weight(defining)
+            + PARAMETERS.estimated_named * names.map(|(name, _)| name.weight).sum::<f32>()
+            + kind_signals(self.question, segment, candidate.document).score();
+        let bytes = (blob.length as usize).min(MAX_PIECES.min(blob.pieces as usize) * UNIT_BYTES);
+        Entry { candidate, estimate, bytes }
+    }
+}
