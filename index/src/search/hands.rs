@@ -2,9 +2,9 @@
 
 use std::mem;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rayon::ThreadPool;
 
 use super::turns::{Turn, Turns};
@@ -62,7 +62,7 @@ impl<'a> Hands<'a> {
     ) -> Vec<R> {
         let threads = self.pool.current_num_threads();
         let work = Mutex::new(Work { left: items.into_iter(), taken: 0, made: Vec::new() });
-        let lock = || work.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock = || work.lock();
         // Makes the next items. Returns whether there were any.
         let step = |state: &mut S| {
             let mut work = lock();
@@ -143,12 +143,12 @@ impl<'a> Hands<'a> {
     }
 
     fn begin_turn(&self) {
-        *self.since.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+        *self.since.lock() = Instant::now();
     }
 
     /// Gives way to waiting searches if the turn has lasted long enough.
     fn end_turn(&self) {
-        let since = *self.since.lock().unwrap_or_else(PoisonError::into_inner);
+        let since = *self.since.lock();
         if since.elapsed() >= TURN {
             self.turns.pass(self.caller);
             self.begin_turn();

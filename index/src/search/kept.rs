@@ -1,7 +1,9 @@
 //! Keeps the texts in which a search has found matches, since its results are made from them.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// Index of a segment in the search, and number of a unit in that segment.
 pub(super) type Key = (u32, u32);
@@ -16,19 +18,19 @@ pub(crate) struct Kept(Mutex<HashMap<Key, Arc<Vec<u8>>>>);
 impl Kept {
     /// Keeps the text of a unit, unless the maximum is reached.
     pub(super) fn keep(&self, unit: Key, text: &Arc<Vec<u8>>) {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.0.lock();
         if kept.len() < MOST {
             kept.entry(unit).or_insert_with(|| Arc::clone(text));
         }
     }
 
     pub(super) fn get(&self, unit: Key) -> Option<Arc<Vec<u8>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&unit).cloned()
+        self.0.lock().get(&unit).cloned()
     }
 
     /// Returns `None` if no text is kept.
     pub(super) fn filled(&self) -> Option<&Self> {
-        let is_empty = self.0.lock().unwrap_or_else(PoisonError::into_inner).is_empty();
+        let is_empty = self.0.lock().is_empty();
         (!is_empty).then_some(self)
     }
 }

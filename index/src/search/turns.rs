@@ -5,9 +5,11 @@
 
 use std::collections::VecDeque;
 use std::mem;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, Thread};
+
+use parking_lot::Mutex;
 
 pub(crate) struct Turns {
     state: Mutex<State>,
@@ -43,7 +45,7 @@ impl Turns {
     }
 
     pub(crate) fn take(&self, caller: u64) -> Turn<'_> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.free > 0 {
             state.free -= 1;
         } else {
@@ -57,7 +59,7 @@ impl Turns {
     /// Releases a processor whose [`Turn`] goes on. [`take_again`](Self::take_again) must be called before the turn
     /// ends.
     pub(crate) fn give_back(&self) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         match self.next(&mut state) {
             Some(waiter) => waiter.wake(),
             None => state.free += 1,
@@ -70,7 +72,7 @@ impl Turns {
     }
 
     pub(crate) fn spare(&self) -> Option<Turn<'_>> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.free = state.free.checked_sub(1)?;
         Some(Turn(self))
     }
@@ -81,16 +83,12 @@ impl Turns {
 
     /// Gives the processor to the next waiting search, and waits for the caller's next turn.
     pub(crate) fn pass(&self, caller: u64) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let Some(next) = self.next(&mut state) else { return };
         let waiter = self.queue(&mut state, caller);
         drop(state);
         next.wake();
         waiter.wait();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn queue(&self, state: &mut State, caller: u64) -> Arc<Waiter> {
@@ -153,14 +151,14 @@ mod tests {
                 let (turns, order) = (&turns, &order);
                 scope.spawn(move || {
                     let _turn = turns.take(*caller);
-                    order.lock().unwrap().push(number);
+                    order.lock().push(number);
                 });
                 wait_for(turns, number + 1);
             }
             leave(&turns, first);
         });
         assert!(!turns.is_wanted() && turns.spare().is_some());
-        order.into_inner().unwrap()
+        order.into_inner()
     }
 
     #[test]

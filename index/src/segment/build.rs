@@ -4,8 +4,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
 
 use super::block::{Block, BlockOutput};
 use super::classify::classify;
@@ -148,12 +149,12 @@ impl Builder<'_> {
                 scope.spawn(|| {
                     if let Err(error) = self.work(&shared) {
                         shared.stop.store(true, Ordering::Relaxed);
-                        lock(&shared.state).error.get_or_insert(error);
+                        shared.state.lock().error.get_or_insert(error);
                     }
                 });
             }
         });
-        let mut state = std::mem::take(&mut *lock(&shared.state));
+        let mut state = std::mem::take(&mut *shared.state.lock());
         let last = match (state.error, state.open) {
             (Some(error), _) => Err(error),
             (None, Some(open)) => self.finish(&shared, open).map(|built| state.built.push(built)),
@@ -338,7 +339,7 @@ impl Builder<'_> {
         described: Described,
     ) -> Result<(), IndexError> {
         let full = {
-            let mut state = lock(&shared.state);
+            let mut state = shared.state.lock();
             let mut open = match state.open.take() {
                 Some(open) => open,
                 None => {
@@ -354,7 +355,7 @@ impl Builder<'_> {
             open
         };
         let built = self.finish(shared, full)?;
-        lock(&shared.state).built.push(built);
+        shared.state.lock().built.push(built);
         Ok(())
     }
 
@@ -373,10 +374,6 @@ fn encoding_of_binary(document: &NewDocument) -> Option<Encoded> {
             named.map(|named| Encoded::new(None, Some(named)))
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
 }
 
 /// Groups documents by content, and sorts the documents of a content by repository and path. Repositories share a

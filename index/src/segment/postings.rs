@@ -10,10 +10,10 @@ use std::fs::File;
 use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bitpacking::{BitPacker, BitPacker4x};
+use parking_lot::Mutex;
 
 use super::file::{SectionFile, SectionWriter};
 use super::grams::{PARTITIONS, Run, RunCursor, read_varint, write_varint};
@@ -74,13 +74,13 @@ impl RunFile {
                             break;
                         }
                         let lists = self.merge_partition(partition, units);
-                        lock(&done)[partition] = Some(lists);
+                        done.lock()[partition] = Some(lists);
                     }
                 });
             }
         });
         let mut all = Lists::default();
-        for part in lock(&done).drain(..).flatten() {
+        for part in done.lock().drain(..).flatten() {
             all.append(part?)?;
         }
         Ok(all)
@@ -111,10 +111,6 @@ impl RunFile {
         }
         Ok(lists)
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
 }
 
 fn unnamed_file(folder: &Path) -> std::io::Result<File> {

@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::symbols::{
     BlobSymbols, StoredSymbol, SymbolFile, SymbolWriter, encode_symbols, folded_name,
@@ -129,7 +131,7 @@ impl SymbolReader<'_> {
             return Ok(of_blob(&file.symbols(*number)?, content, file.gap(*number)));
         }
         let is_large = content.len() >= LARGE_CONTENT;
-        let _one = is_large.then(|| LARGE.lock().unwrap_or_else(PoisonError::into_inner));
+        let _one = is_large.then(|| LARGE.lock());
         let limits = Limits {
             time: Duration::from_millis(self.options.symbol_timeout_ms),
             ..Limits::default()

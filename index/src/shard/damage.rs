@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use super::live::Live;
 use super::manifest::{MANIFEST, Manifest, SegmentEntry, sync_folder};
 use super::snapshot::{Broken, Snapshot, is_damage};
-use super::{Shard, discard, lock, now_ms};
+use super::{Shard, discard, now_ms};
 use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::segment::Segment;
@@ -31,7 +31,7 @@ pub struct Damage {
 impl Shard {
     /// Returns the files that were found damaged since the last call.
     pub fn take_damage(&self) -> Vec<Damage> {
-        std::mem::take(&mut *lock(&self.damage))
+        std::mem::take(&mut *self.damage.lock())
     }
 
     /// Quarantines the segment that an error names, if it belongs to this shard. Searches call this.
@@ -81,7 +81,7 @@ impl Shard {
     }
 
     fn scrub_manifest(&self) -> Result<(), IndexError> {
-        let _commit = lock(&self.commit);
+        let _commit = self.commit.lock();
         let manifest = &self.snapshot().manifest;
         if manifest.generation == 0 {
             return Ok(());
@@ -98,14 +98,14 @@ impl Shard {
         manifest.write(&self.folder)?;
         sync_folder(&self.folder)?;
         let path = self.folder.join(MANIFEST);
-        lock(&self.damage).push(Damage { path, detail, repositories: Vec::new() });
+        self.damage.lock().push(Damage { path, detail, repositories: Vec::new() });
         Ok(())
     }
 
     /// Removes damaged segments from the manifest and quarantines their files. Results of their repositories are marked
     /// as incomplete until they are indexed again.
     pub(super) fn set_aside(&self, broken: &[Broken]) -> Result<(), IndexError> {
-        let _commit = lock(&self.commit);
+        let _commit = self.commit.lock();
         let snapshot = self.snapshot();
         let mut manifest = snapshot.manifest.clone();
         let mut damages = Vec::new();
@@ -132,7 +132,7 @@ impl Shard {
             quarantine(&self.folder, &name)?;
         }
         self.commit_manifest(manifest)?;
-        lock(&self.damage).extend(damages);
+        self.damage.lock().extend(damages);
         Ok(())
     }
 

@@ -4,9 +4,9 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use super::Shard;
 use super::history::HistoryEntry;
 use super::manifest::{MANIFEST, Manifest};
-use super::{Shard, lock};
 use crate::IndexError;
 
 /// An exported commit.
@@ -40,7 +40,7 @@ impl Shard {
         empty_folder(into)?;
         let exported = {
             // This lock keeps files that a later commit no longer names from being removed.
-            let _commit = lock(&self.commit);
+            let _commit = self.commit.lock();
             self.link_all(&self.snapshot().manifest, into)
         };
         if let Err(error) = &exported {

@@ -3,9 +3,9 @@
 //! Another process may use the folder once the shard is closed, so every writer must enter the gate first.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Condvar, Mutex, PoisonError};
 
-use super::lock;
+use parking_lot::{Condvar, Mutex};
+
 use crate::options::ProgressSink;
 
 #[derive(Default)]
@@ -22,7 +22,7 @@ pub(super) struct Writing<'a>(&'a Gate);
 impl Gate {
     /// Returns `None` once the gate is closed. A writer may enter again.
     pub(super) fn enter(&self) -> Option<Writing<'_>> {
-        let mut writers = lock(&self.writers);
+        let mut writers = self.writers.lock();
         if self.is_closed() {
             return None;
         }
@@ -36,17 +36,17 @@ impl Gate {
 
     /// Refuses new writers and waits until all others have left.
     pub(super) fn close(&self) {
-        let mut writers = lock(&self.writers);
+        let mut writers = self.writers.lock();
         self.closed.store(true, Ordering::Release);
         while *writers > 0 {
-            writers = self.left.wait(writers).unwrap_or_else(PoisonError::into_inner);
+            self.left.wait(&mut writers);
         }
     }
 }
 
 impl Drop for Writing<'_> {
     fn drop(&mut self) {
-        *lock(&self.0.writers) -= 1;
+        *self.0.writers.lock() -= 1;
         self.0.left.notify_all();
     }
 }

@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
-use super::{Shard, lock};
+use super::Shard;
 use crate::IndexError;
 use crate::document::{ContentId, RepositoryId, RevisionName};
 use crate::segment::View;
@@ -289,7 +289,7 @@ impl Shard {
         let path = self.folder.join(file_name(number));
         write(&path, update, before.as_deref())?;
         fail::fail_point!("history-before-commit");
-        let _commit = lock(&self.commit);
+        let _commit = self.commit.lock();
         let mut manifest = self.snapshot().manifest.clone();
         let Some(state) = manifest.repositories.get_mut(&id) else {
             discard(&path);

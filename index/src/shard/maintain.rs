@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
+use super::Shard;
 use super::merge::known_symbols;
 use super::snapshot::{Loaded, Snapshot};
-use super::{Shard, lock};
 use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::options::release_memory;
@@ -48,7 +48,7 @@ impl Shard {
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
         let _writing = self.writing()?;
-        let _maintenance = lock(&self.maintenance);
+        let _maintenance = self.maintenance.lock();
         let cancelled = &|| self.gate.is_closed() || cancelled();
         let snapshot = self.snapshot();
         let smallest = |is_due: fn(&&Loaded) -> bool| {
@@ -92,7 +92,7 @@ impl Shard {
         let number = self.write_symbols(&loaded.segment, &known, cancelled)?;
         let path = self.symbols_path(number);
         fail::fail_point!("symbols-before-commit");
-        let _commit = lock(&self.commit);
+        let _commit = self.commit.lock();
         let mut manifest = self.snapshot().manifest.clone();
         let entry = manifest.segments.iter_mut().find(|entry| entry.id == loaded.entry.id);
         match entry {
@@ -115,7 +115,7 @@ impl Shard {
     /// When the manifest cannot be written, or the shard is closed.
     pub fn retry_symbols(&self, id: RepositoryId) -> Result<(), IndexError> {
         let _writing = self.writing()?;
-        let _commit = lock(&self.commit);
+        let _commit = self.commit.lock();
         let snapshot = self.snapshot();
         let lacks_symbols = |loaded: &&Loaded| -> Result<bool, IndexError> {
             let (Some(symbols), Some(_)) = (&loaded.symbols, loaded.live.of(id)) else {

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use roaring::RoaringBitmap;
 
+use super::Shard;
 use super::apply::omitted_kind;
 use super::live::Live;
 use super::maintain::Maintenance;
 use super::manifest::SegmentEntry;
 use super::snapshot::Loaded;
-use super::{Shard, lock};
 use crate::IndexError;
 use crate::document::{FileEntry, OmitReason, PathAttributes};
 use crate::languages::Language;
@@ -85,7 +85,7 @@ impl Shard {
                 places.insert(merge.origins[*number as usize], (output, document as u32));
             }
         }
-        let _commit = lock(&self.commit);
+        let _commit = self.commit.lock();
         let current = self.snapshot();
         let mut lives: Vec<Live> = built.iter().map(|_| Live::default()).collect();
         for (input, loaded) in inputs.iter().enumerate() {

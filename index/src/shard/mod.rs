@@ -22,10 +22,11 @@ pub(crate) mod snapshot;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::{Duration, Instant, SystemTime};
 
+use parking_lot::{Mutex, RwLock};
 use roaring::RoaringBitmap;
 use uuid::Uuid;
 
@@ -89,10 +90,6 @@ pub struct Shard {
     /// Passed by everything that writes in the folder.
     gate: Gate,
     damage: Mutex<Vec<Damage>>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn now_ms() -> u64 {
@@ -174,7 +171,7 @@ impl Shard {
 
     /// The current state.
     pub fn snapshot(&self) -> Arc<Snapshot> {
-        Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.current.read())
     }
 
     /// Returns the snapshot with this [`Snapshot::state`], if it is current or still kept for cursors.
@@ -183,7 +180,8 @@ impl Shard {
         if current.state() == state {
             return Some(current);
         }
-        lock(&self.past)
+        self.past
+            .lock()
             .iter()
             .find(|(since, snapshot)| snapshot.state() == state && since.elapsed() < PAST_AGE)
             .map(|(_, snapshot)| Arc::clone(snapshot))
@@ -237,7 +235,7 @@ impl Shard {
     /// Waits for other updates of the repository: each must start from the result of the previous one.
     fn turn(&self, id: RepositoryId) -> Result<Turn<'_>, IndexError> {
         while !self.gate.is_closed() {
-            if lock(&self.busy).insert(id) {
+            if self.busy.lock().insert(id) {
                 return Ok(Turn { shard: self, id });
             }
             std::thread::sleep(Duration::from_millis(5));
@@ -290,7 +288,7 @@ impl Shard {
         texts: Option<&ForgeTexts>,
         built: &[BuiltFor],
     ) -> Result<Applied, IndexError> {
-        let _commit = lock(&self.commit);
+        let _commit = self.commit.lock();
         let snapshot = self.snapshot();
         check_bases(&snapshot.manifest, update)?;
         let id = update.repository.id;
@@ -413,7 +411,7 @@ impl Shard {
         snapshot.manifest.write(&self.folder)?;
         fail::fail_point!("commit-after-manifest");
         let snapshot = Arc::new(snapshot);
-        *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&snapshot);
+        *self.current.write() = Arc::clone(&snapshot);
         self.keep_past(Arc::clone(&before));
         // Until the folder is synced, a crash can bring back the old manifest, which needs its files.
         sync_folder(&self.folder)?;
@@ -422,7 +420,7 @@ impl Shard {
     }
 
     fn keep_past(&self, snapshot: Arc<Snapshot>) {
-        let mut past = lock(&self.past);
+        let mut past = self.past.lock();
         past.push_back((Instant::now(), snapshot));
         while past.len() > PAST_SNAPSHOTS
             || past.front().is_some_and(|(since, _)| since.elapsed() > PAST_AGE)
@@ -433,8 +431,8 @@ impl Shard {
 
     /// Takes over the past states of the shard that this one replaces, so that its cursors stay valid.
     fn remember(&self, before: &Self) {
-        let earlier = lock(&before.past).clone();
-        let mut past = lock(&self.past);
+        let earlier = before.past.lock().clone();
+        let mut past = self.past.lock();
         *past = earlier;
         drop(past);
         self.keep_past(before.snapshot());
@@ -447,7 +445,7 @@ impl Shard {
     pub fn remove_repository(&self, id: RepositoryId) -> Result<(), IndexError> {
         let _writing = self.writing()?;
         let _turn = self.turn(id)?;
-        let _commit = lock(&self.commit);
+        let _commit = self.commit.lock();
         let snapshot = self.snapshot();
         let mut manifest = snapshot.manifest.clone();
         let is_lost = manifest.lost.remove(&id);
@@ -483,7 +481,7 @@ impl Shard {
         texts: Option<ForgeTexts>,
     ) -> Result<(), IndexError> {
         let _writing = self.writing()?;
-        let _commit = lock(&self.commit);
+        let _commit = self.commit.lock();
         let snapshot = self.snapshot();
         let is_new = |state: &RepositoryState| {
             state.info != info || texts.as_ref().is_some_and(|texts| state.texts != *texts)
@@ -511,7 +509,7 @@ struct Turn<'a> {
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        lock(&self.shard.busy).remove(&self.id);
+        self.shard.busy.lock().remove(&self.id);
     }
 }
 

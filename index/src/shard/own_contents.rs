@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roaring::RoaringBitmap;
 
+use super::Shard;
 use super::live::Live;
 use super::manifest::Manifest;
 use super::snapshot::{Loaded, Snapshot};
-use super::{Shard, lock};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{ContentId, OmitReason, RepositoryId};
@@ -131,7 +131,7 @@ impl Shard {
         lacking: &BTreeMap<RepositoryId, BTreeSet<ContentId>>,
     ) -> Result<Vec<RepositoryId>, IndexError> {
         let _writing = self.writing()?;
-        let _commit = lock(&self.commit);
+        let _commit = self.commit.lock();
         let snapshot = self.snapshot();
         let mut manifest = snapshot.manifest.clone();
         let mut changed: BTreeMap<u64, Live> = BTreeMap::new();
@@ -161,7 +161,7 @@ impl Shard {
         self.commit_or_discard(manifest, written)?;
         if !found.is_empty() {
             // Past snapshots, which cursors use, still have these documents.
-            lock(&self.past).clear();
+            self.past.lock().clear();
         }
         Ok(found)
     }

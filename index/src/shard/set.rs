@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, HashSet};
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Condvar, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Condvar, Mutex, RwLock};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Shard, count, lock};
+use super::{Shard, count};
 use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::options::ShardOptions;
@@ -95,12 +96,12 @@ impl ShardSet {
 
     /// The shard with this number, if it is open.
     pub fn shard(&self, number: u32) -> Option<Arc<Shard>> {
-        self.open.read().unwrap_or_else(PoisonError::into_inner).get(&number).cloned()
+        self.open.read().get(&number).cloned()
     }
 
     /// The shards that are open, by number.
     pub fn shards(&self) -> Vec<Arc<Shard>> {
-        self.open.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+        self.open.read().values().cloned().collect()
     }
 
     /// Opens a shard, unless it is open, and returns it.
@@ -117,7 +118,7 @@ impl ShardSet {
         }
         let shard = Shard::open(&self.folder_of(number), number, self.options.clone())?;
         let shard = Arc::new(shard);
-        let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.write();
         open.insert(number, Arc::clone(&shard));
         Ok(shard)
     }
@@ -148,7 +149,7 @@ impl ShardSet {
             shard.remember(before);
         }
         let shard = Arc::new(shard);
-        let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.write();
         open.insert(number, Arc::clone(&shard));
         Ok(shard)
     }
@@ -157,7 +158,7 @@ impl ShardSet {
     /// searches continue. A shard that is not open is no error.
     pub fn close_shard(&self, number: u32) {
         let _change = self.change(number);
-        let shard = self.open.write().unwrap_or_else(PoisonError::into_inner).remove(&number);
+        let shard = self.open.write().remove(&number);
         if let Some(shard) = shard {
             shard.close();
         }
@@ -170,9 +171,9 @@ impl ShardSet {
 
     /// Waits until nothing else opens or closes the shard.
     fn change(&self, number: u32) -> Change<'_> {
-        let mut changing = lock(&self.changing);
+        let mut changing = self.changing.lock();
         while !changing.insert(number) {
-            changing = self.changed.wait(changing).unwrap_or_else(PoisonError::into_inner);
+            self.changed.wait(&mut changing);
         }
         Change { set: self, number }
     }
@@ -217,7 +218,7 @@ struct Change<'a> {
 
 impl Drop for Change<'_> {
     fn drop(&mut self) {
-        lock(&self.set.changing).remove(&self.number);
+        self.set.changing.lock().remove(&self.number);
         self.set.changed.notify_all();
     }
 }

@@ -75,7 +75,7 @@ fn forget_symbols(shard: &Shard) {
         writer.finish().unwrap();
         entry.symbols = Some(number);
     }
-    let _commit = lock(&shard.commit);
+    let _commit = shard.commit.lock();
     shard.commit_manifest(manifest).unwrap();
 }
 
