@@ -6,7 +6,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
-use super::compile::{Atom, Compiled, Expr, Ready};
+use super::compile::{Atom, Compiled, CompiledFilter, Expr};
 use super::definitions::languages_of;
 use super::pace::{Pace, Stopped};
 use super::repositories::info_passes;
@@ -240,18 +240,18 @@ impl Finder<'_, '_> {
         set
     }
 
-    fn filter(&self, filter: &Ready) -> Result<Bits, SearchError> {
+    fn filter(&self, filter: &CompiledFilter) -> Result<Bits, SearchError> {
         Ok(match filter {
-            Ready::Repository(name) => {
+            CompiledFilter::Repository(name) => {
                 self.of_repositories(|state| name.is_match(&state.info.name))
             }
-            Ready::Revision(name, _) => self.of_revisions(|default, revision| {
+            CompiledFilter::Revision(name, _) => self.of_revisions(|default, revision| {
                 name.is_match(revision) || default == Some(revision) && name.is_match("HEAD")
             }),
-            Ready::Ticket(test) => {
+            CompiledFilter::Ticket(test) => {
                 self.loaded.segment.tickets(&self.view).passing(test, self.documents())
             }
-            Ready::Other(filter) => self.other_filter(filter)?,
+            CompiledFilter::Other(filter) => self.other_filter(filter)?,
         })
     }
 
@@ -286,7 +286,7 @@ impl Finder<'_, '_> {
             Filter::Updated(range) => {
                 return self.of_changes(|_, change| range.contains(change.seconds));
             }
-            // Compiling turned these into `Ready::Repository` and `Ready::Revision`.
+            // Compiling turned these into `CompiledFilter::Repository` and `CompiledFilter::Revision`.
             Filter::Repository(_) | Filter::Revision(_) => Bits::none(self.documents()),
         })
     }
@@ -543,7 +543,7 @@ pub(crate) fn unknown_revisions(
 ) -> Vec<String> {
     let mut unknown = Vec::new();
     for filter in &query.filters {
-        let Ready::Revision(name, written) = filter else { continue };
+        let CompiledFilter::Revision(name, written) = filter else { continue };
         let known = snapshots.iter().flat_map(|snapshot| &snapshot.manifest.repositories).any(
             |(id, state)| {
                 visible.contains(id)

@@ -139,7 +139,7 @@ pub(crate) struct SymbolScope {
     pub(crate) container: Vec<String>,
 }
 
-pub(crate) enum Ready {
+pub(crate) enum CompiledFilter {
     Repository(NameMatcher),
     /// Matches names of revisions. The name as written is for messages.
     Revision(NameMatcher, String),
@@ -162,7 +162,7 @@ pub(crate) enum Expr {
 pub(crate) struct Compiled {
     pub(crate) expr: Expr,
     pub(crate) atoms: Vec<Atom>,
-    pub(crate) filters: Vec<Ready>,
+    pub(crate) filters: Vec<CompiledFilter>,
     pub(crate) options: QueryOptions,
     pub(crate) about: About,
     pub(crate) alerts: Vec<Alert>,
@@ -234,8 +234,9 @@ pub(crate) fn compile_query(text: &str) -> Result<Compiled, SearchError> {
 
 impl Compiled {
     pub(crate) fn asks_for_changes(&self) -> bool {
-        let asks =
-            |ready: &Ready| matches!(ready, Ready::Other(Filter::Author(_) | Filter::Updated(_)));
+        let asks = |ready: &CompiledFilter| {
+            matches!(ready, CompiledFilter::Other(Filter::Author(_) | Filter::Updated(_)))
+        };
         self.filters.iter().any(asks)
     }
 
@@ -287,7 +288,7 @@ impl Compiled {
             Node::Not(child) => Expr::Not(Box::new(self.lower(*child, !positive)?)),
             Node::Pattern(pattern) => {
                 if let Some(test) = self.test(&pattern) {
-                    self.filters.push(Ready::Ticket(test));
+                    self.filters.push(CompiledFilter::Ticket(test));
                     return Ok(Expr::Filter(self.filters.len() - 1));
                 }
                 let atom = self.atom(pattern, positive)?;
@@ -372,9 +373,9 @@ impl Compiled {
     }
 }
 
-fn ready(filter: Filter) -> Result<Ready, SearchError> {
+fn ready(filter: Filter) -> Result<CompiledFilter, SearchError> {
     Ok(match filter {
-        Filter::Repository(name) => Ready::Repository(name.for_repositories()?),
+        Filter::Repository(name) => CompiledFilter::Repository(name.for_repositories()?),
         Filter::Revision(name) => {
             let matcher = name.for_revisions()?;
             let written = match name {
@@ -383,9 +384,9 @@ fn ready(filter: Filter) -> Result<Ready, SearchError> {
                 | crate::query::NameMatch::Glob(text)
                 | crate::query::NameMatch::Regex(text) => text,
             };
-            Ready::Revision(matcher, written)
+            CompiledFilter::Revision(matcher, written)
         }
-        other => Ready::Other(other),
+        other => CompiledFilter::Other(other),
     })
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::candidates::SegmentCandidates;
-use super::compile::{Compiled, Expr, Ready};
+use super::compile::{Compiled, CompiledFilter, Expr};
 use super::response::{Alert, SKIPPED_ITEMS};
 use crate::languages::{Language, LanguageType};
 use crate::query::tree::Filter;
@@ -49,7 +49,9 @@ pub(super) fn alert(query: &Compiled, segments: &[SegmentCandidates<'_>]) -> Opt
 fn asked_for(query: &Compiled, expr: &Expr) -> Vec<Language> {
     match expr {
         Expr::Filter(number) => match &query.filters[*number] {
-            Ready::Other(Filter::Language(name)) => Language::from_name(name).into_iter().collect(),
+            CompiledFilter::Other(Filter::Language(name)) => {
+                Language::from_name(name).into_iter().collect()
+            }
             _ => Vec::new(),
         },
         Expr::And(children) => {

@@ -23,18 +23,18 @@ const MATCH_BYTES: u64 = 256;
 pub(crate) struct Delivery<'a> {
     running: Running<'a>,
     batch: Batch<'a>,
-    left: Left,
+    pending: Pending,
 }
 
 enum Batch<'a> {
     /// Returned to the caller.
-    Kept(Vec<Match>),
+    Returned(Vec<Match>),
     /// Sent to the output.
     Written(&'a dyn Output, Vec<Ranked>),
 }
 
 /// The documents of a page whose results are not made yet.
-struct Left {
+struct Pending {
     documents: std::vec::IntoIter<Verified>,
     /// Number of documents on the page before them.
     before: usize,
@@ -43,7 +43,7 @@ struct Left {
     held: Held,
 }
 
-impl Left {
+impl Pending {
     fn new(documents: Vec<Verified>, places: Places) -> Self {
         Self { documents: documents.into_iter(), before: 0, places, held: Held::default() }
     }
@@ -51,23 +51,23 @@ impl Left {
 
 impl<'a> Delivery<'a> {
     /// Makes the first batch of results, or all results if there is no output. Call it within
-    /// [`Hands::run`](super::hands::Hands::run).
+    /// [`Workers::run`](super::workers::Workers::run).
     pub(crate) fn start(
         running: Running<'a>,
         found: Vec<Verified>,
         places: Places,
     ) -> Result<Self, SearchError> {
-        let mut left = Left::new(found, places);
+        let mut pending = Pending::new(found, places);
         let batch = match running.output {
-            Some(output) => Batch::Written(output, left.write_batch(running, output)?),
+            Some(output) => Batch::Written(output, pending.write_batch(running, output)?),
             None => {
-                let found = left.documents.by_ref().collect();
+                let found = pending.documents.by_ref().collect();
                 let made = running
                     .made(found, |verifier, verified| running.results_of(verifier, &verified))?;
-                Batch::Kept(made.into_iter().flat_map(|(_, results)| results).collect())
+                Batch::Returned(made.into_iter().flat_map(|(_, results)| results).collect())
             }
         };
-        Ok(Self { running, batch, left })
+        Ok(Self { running, batch, pending })
     }
 
     /// Starts with repositories, which need no content; `first` is the number of those before them.
@@ -78,9 +78,9 @@ impl<'a> Delivery<'a> {
     ) -> Self {
         let batch = match running.output {
             Some(output) => Batch::Written(output, written_repositories(output, found, first)),
-            None => Batch::Kept(found.into_iter().map(|(_, result)| result).collect()),
+            None => Batch::Returned(found.into_iter().map(|(_, result)| result).collect()),
         };
-        Self { running, batch, left: Left::new(Vec::new(), Places::default()) }
+        Self { running, batch, pending: Pending::new(Vec::new(), Places::default()) }
     }
 
     /// Returns the results, or sends them and makes and sends the remaining ones. This blocks on the client, so the
@@ -88,7 +88,7 @@ impl<'a> Delivery<'a> {
     pub(crate) fn finish(mut self, sent: &Cell<bool>) -> Result<Vec<Match>, SearchError> {
         let running = self.running;
         let (output, mut batch) = match self.batch {
-            Batch::Kept(results) => return Ok(results),
+            Batch::Returned(results) => return Ok(results),
             Batch::Written(output, batch) => (output, batch),
         };
         loop {
@@ -100,15 +100,15 @@ impl<'a> Delivery<'a> {
                 }
                 running.budget.extend(before.elapsed());
             }
-            if self.left.documents.len() == 0 || !running.budget.go_on() {
+            if self.pending.documents.len() == 0 || !running.budget.go_on() {
                 return Ok(Vec::new());
             }
-            batch = running.hands.run(|| self.left.write_batch(running, output))?;
+            batch = running.workers.run(|| self.pending.write_batch(running, output))?;
         }
     }
 }
 
-impl Left {
+impl Pending {
     fn write_batch(
         &mut self,
         running: Running,

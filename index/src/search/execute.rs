@@ -13,8 +13,6 @@ use super::compile::{Compiled, Expr, Linguist, compile_query};
 use super::cursor::Cursor;
 use super::definitions;
 use super::deliver::{Delivery, written_repositories};
-use super::hands::Hands;
-use super::kept::Kept;
 use super::key::RankKey;
 use super::left_out::{outdated_symbols, reasons, refuse_incomplete};
 use super::order::Order;
@@ -30,8 +28,10 @@ use super::response::{
 use super::running::Running;
 use super::turns::Turns;
 use super::unindexed;
+use super::unit_cache::UnitCache;
 use super::units::rarest_first;
 use super::windows::{Windows, first_window, next_window, order_of};
+use super::workers::Workers;
 use crate::IndexError;
 use crate::query::tree::{Count as Wanted, QueryOptions, ResultType, Select};
 use crate::query::{About, ParseOptions, parse};
@@ -170,29 +170,29 @@ impl Searcher {
         skipped.extend(missed.skipped);
         // This precedes sorting, since the order depends on text that the caller may not see.
         let plan = if request.explain { query.plan_text() } else { String::new() };
-        let hands = Hands::new(&self.pool, &self.turns, request.caller);
-        let (candidates, kept) = (OnceLock::new(), Kept::default());
-        let begun = hands.run(|| {
+        let workers = Workers::new(&self.pool, &self.turns, request.caller);
+        let (candidates, unit_cache) = (OnceLock::new(), UnitCache::default());
+        let begun = workers.run(|| {
             let plans = query.atoms.iter_mut().map(|atom| &mut atom.plan);
             rarest_first(plans.chain(&mut query.wording.texts), &snapshots, &request.visible)?;
             let states = (&*shards, &*snapshots);
-            let sharing = (&hands, &budget);
+            let sharing = (&workers, &budget);
             let segments = all_candidates(&query, &mode, states, request, sharing, &mut skipped)?;
             query.alerts.extend(definitions::alert(&query, &segments));
             sort_by_cost(&mut query.expr, &segments);
             let (order, shortlist) = match &query.question {
                 Some(question) => {
-                    let shortlist = Shortlist::new(&query, question, &segments, &hands)?;
+                    let shortlist = Shortlist::new(&query, question, &segments, &workers)?;
                     (Order::of(&segments, shortlist.candidates()), Some(shortlist))
                 }
-                None => (order_of(&query, &mode, &segments, &hands)?, None),
+                None => (order_of(&query, &mode, &segments, &workers)?, None),
             };
             let (query, segments, shortlist) =
                 candidates.get_or_init(|| (query, segments, shortlist));
             steps.end("candidates");
 
-            let (mode, budget, snapshots, hands) = (&mode, &budget, &*snapshots, &hands);
-            let (kept, shortlist) = (&kept, shortlist.as_ref());
+            let (mode, budget, snapshots, workers) = (&mode, &budget, &*snapshots, &workers);
+            let (unit_cache, shortlist) = (&unit_cache, shortlist.as_ref());
             let running = Running {
                 query,
                 mode,
@@ -201,13 +201,13 @@ impl Searcher {
                 segments,
                 budget,
                 output,
-                hands,
-                kept,
+                workers,
+                unit_cache,
                 shortlist,
             };
             let collector = Collector::new(running)?;
             let windows = Windows::new(running, order, &cursor)?;
-            let mut serving = Serving {
+            let mut pager = Pager {
                 cursor: &cursor,
                 collector,
                 windows,
@@ -215,38 +215,38 @@ impl Searcher {
                 archived: missed.archived,
                 plan,
                 steps,
-                had: 0,
+                returned: 0,
                 parts_elsewhere: false,
                 repositories: None,
             };
             let most = request.first.map_or(mode.page, |first| first.clamp(1, mode.page.max(1)));
-            let helping = serving.next(most)?;
-            Ok::<_, SearchError>((serving, helping))
+            let batch = pager.next(most)?;
+            Ok::<_, SearchError>((pager, batch))
         });
-        let (mut serving, mut helping) = begun?;
+        let (mut pager, mut batch) = begun?;
         loop {
-            let Helping { page, delivery } = helping;
+            let ResultBatch { page, delivery } = batch;
             let results = delivery.finish(sent)?;
-            serving.steps.end("collect");
-            serving.refuse_incomplete()?;
-            let output = output.filter(|_| serving.may_go_on(&page));
-            let response = serving.response(page, results);
+            pager.steps.end("collect");
+            pager.refuse_incomplete()?;
+            let output = output.filter(|_| pager.may_continue(&page));
+            let response = pager.response(page, results);
             let Some(output) = output else { return Ok(response) };
             let paused = Instant::now();
             if output.pause(&response).is_break() {
                 return Ok(response);
             }
             budget.search_again(paused.elapsed());
-            serving.steps.go_on();
+            pager.steps.resume();
             // Most callers need few further results, and hardly any needs all of them.
-            let most = serving.had.clamp(1, MOST_AGAIN);
-            helping = hands.run(|| serving.next(most))?;
+            let most = pager.returned.clamp(1, MOST_AGAIN);
+            batch = workers.run(|| pager.next(most))?;
         }
     }
 }
 
 /// State of a search that returns its page in batches.
-struct Serving<'a> {
+struct Pager<'a> {
     cursor: &'a Cursor,
     collector: Collector<'a>,
     windows: Windows<'a>,
@@ -257,7 +257,7 @@ struct Serving<'a> {
     plan: String,
     steps: Steps,
     /// Number of results returned so far.
-    had: usize,
+    returned: usize,
     /// Whether the output merges the repositories that are indexed in parts.
     parts_elsewhere: bool,
     /// Number of repositories found, for `type:repository`.
@@ -265,16 +265,16 @@ struct Serving<'a> {
 }
 
 /// One batch of results.
-struct Helping<'a> {
+struct ResultBatch<'a> {
     page: Page,
     delivery: Delivery<'a>,
 }
 
-impl<'a> Serving<'a> {
-    /// Finds the next results and makes the first of them. Call it within [`Hands::run`].
-    fn next(&mut self, most: usize) -> Result<Helping<'a>, SearchError> {
+impl<'a> Pager<'a> {
+    /// Finds the next results and makes the first of them. Call it within [`Workers::run`].
+    fn next(&mut self, most: usize) -> Result<ResultBatch<'a>, SearchError> {
         let running = self.collector.running;
-        let mut page = match running.mode.repositories && self.had > 0 {
+        let mut page = match running.mode.repositories && self.returned > 0 {
             // The first call has verified all candidates and found every repository.
             true => self.windows.so_far(),
             false => self.windows.page(most, &mut self.collector)?,
@@ -284,17 +284,17 @@ impl<'a> Serving<'a> {
         running.budget.allow_results();
         let delivery = if running.mode.repositories {
             let first = usize::try_from(self.cursor.within).unwrap_or(usize::MAX);
-            let first = first.saturating_add(self.had);
+            let first = first.saturating_add(self.returned);
             let all = self.repositories();
             let found = repositories_of_page(all, (first, most), &mut page);
-            self.had += found.len();
+            self.returned += found.len();
             Delivery::of_repositories(running, found, first)
         } else {
             let places = std::mem::take(&mut page.places);
-            self.had += page.results.len();
+            self.returned += page.results.len();
             Delivery::start(running, std::mem::take(&mut page.results), places)?
         };
-        Ok(Helping { page, delivery })
+        Ok(ResultBatch { page, delivery })
     }
 
     /// Returns every repository found, except for parts that the output merges.
@@ -303,7 +303,7 @@ impl<'a> Serving<'a> {
         let all = self.collector.repository_results();
         let (parts, mut others): (Vec<_>, Vec<_>) = all.into_iter().partition(is_part);
         if let Some(output) = self.collector.running.output
-            && self.had == 0
+            && self.returned == 0
             && !parts.is_empty()
         {
             let parts = written_repositories(output, parts.clone(), 0);
@@ -321,7 +321,7 @@ impl<'a> Serving<'a> {
 
     /// Returns whether the caller may request more results. A caller that merges searches may exceed the page size,
     /// since it skips results that it has already.
-    fn may_go_on(&self, page: &Page) -> bool {
+    fn may_continue(&self, page: &Page) -> bool {
         let Running { request, budget, .. } = self.collector.running;
         request.first.is_some() && page.next.is_some() && budget.stopped().is_none()
     }
@@ -407,7 +407,7 @@ impl Steps {
     }
 
     /// Excludes the time since the last step, such as a pause.
-    fn go_on(&mut self) {
+    fn resume(&mut self) {
         self.last = Instant::now();
     }
 }
@@ -417,7 +417,7 @@ fn all_candidates<'a>(
     mode: &Mode,
     (shards, snapshots): (&[Arc<Shard>], &'a [Arc<Snapshot>]),
     request: &SearchRequest,
-    (hands, budget): (&Hands, &Budget),
+    (workers, budget): (&Workers, &Budget),
     skipped: &mut Vec<Skipped>,
 ) -> Result<Vec<SegmentCandidates<'a>>, SearchError> {
     let parts: Vec<(usize, &Snapshot, &Loaded)> = snapshots
@@ -433,7 +433,7 @@ fn all_candidates<'a>(
     let of_segment = |(): &mut (), (number, part): (usize, (usize, &'a Snapshot, &'a Loaded))| {
         let (shard, snapshot, loaded) = part;
         let found =
-            candidates(query, snapshot, loaded, &request.visible, &Pace::new(budget, hands));
+            candidates(query, snapshot, loaded, &request.visible, &Pace::new(budget, workers));
         let found = found.and_then(|found| {
             if wants_all || number < SAMPLE {
                 found.read_lists(query)?;
@@ -442,7 +442,7 @@ fn all_candidates<'a>(
         });
         (shard, found)
     };
-    let found = hands.map(parts.into_iter().enumerate().collect(), 1, || (), of_segment);
+    let found = workers.map(parts.into_iter().enumerate().collect(), 1, || (), of_segment);
     let mut segments = Vec::with_capacity(found.len());
     for (shard, result) in found {
         match result {

@@ -11,7 +11,7 @@ const MATCHES_PER_CHECK: u64 = 4_096;
 /// Matches without overlaps. They must be added in ascending order, the longest first. A match that overlaps an earlier
 /// one is neither returned nor counted.
 #[derive(Default)]
-struct Apart {
+struct DisjointHits {
     hits: Vec<Hit>,
     count: u64,
     lines: u64,
@@ -19,7 +19,7 @@ struct Apart {
     last_line: Option<u32>,
 }
 
-impl Apart {
+impl DisjointHits {
     fn push(&mut self, hit: Hit, keep: usize) {
         if self.last.is_some_and(|last| hit.start < last.1 || last == (hit.start, hit.end)) {
             return;
@@ -84,7 +84,7 @@ impl Verifier<'_> {
         &mut self,
         found: &[Option<Found>],
         verified: &Verified,
-    ) -> Result<Apart, Interrupted> {
+    ) -> Result<DisjointHits, Interrupted> {
         let sources: Vec<(usize, &Found)> = found
             .iter()
             .enumerate()
@@ -93,29 +93,29 @@ impl Verifier<'_> {
             .filter(|(_, found)| found.count > 0)
             .collect();
         let is_whole = |found: &Found| found.hits.len() as u64 == found.count;
-        let mut apart = Apart::default();
+        let mut disjoint = DisjointHits::default();
         if let [(_, found)] = sources[..] {
-            apart.hits = found.hits[..found.hits.len().min(self.keep_hits)].to_vec();
-            (apart.count, apart.lines) = (found.count, found.lines);
+            disjoint.hits = found.hits[..found.hits.len().min(self.keep_hits)].to_vec();
+            (disjoint.count, disjoint.lines) = (found.count, found.lines);
         } else if sources.iter().all(|(_, found)| is_whole(found)) {
             let mut hits: Vec<Hit> =
                 sources.iter().flat_map(|(_, found)| found.hits.iter().copied()).collect();
             hits.sort_unstable_by_key(order);
-            hits.into_iter().for_each(|hit| apart.push(hit, self.keep_hits));
+            hits.into_iter().for_each(|hit| disjoint.push(hit, self.keep_hits));
         } else {
             let document = verified.document;
             let view = &self.segments[verified.segment as usize].view;
             self.load_whole(verified.segment, view.documents.get(document).blob)?;
-            self.count_anew(&sources, &mut apart)?;
+            self.count_anew(&sources, &mut disjoint)?;
         }
-        Ok(apart)
+        Ok(disjoint)
     }
 
     /// Counts the matches of all sources in ascending order, in the text that `load_whole` has loaded.
     fn count_anew(
         &self,
         sources: &[(usize, &Found)],
-        apart: &mut Apart,
+        disjoint: &mut DisjointHits,
     ) -> Result<(), Interrupted> {
         let text = self.whole.as_slice();
         let mut streams: Vec<_> = sources
@@ -146,7 +146,7 @@ impl Verifier<'_> {
             line += memchr::memchr_iter(b'\n', &text[counted..start]).count() as u32;
             counted = start;
             hit.line = line;
-            apart.push(hit, self.keep_hits);
+            disjoint.push(hit, self.keep_hits);
             unchecked += 1;
             if unchecked % MATCHES_PER_CHECK == 0 && !self.pace.go_on() {
                 break;

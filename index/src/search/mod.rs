@@ -14,10 +14,8 @@ mod execute;
 mod expression;
 mod facets;
 mod gather;
-mod hands;
 mod held;
 mod interruptible;
-mod kept;
 mod key;
 mod left_out;
 mod matches;
@@ -37,11 +35,13 @@ mod simulation;
 mod summary;
 mod turns;
 mod unindexed;
+mod unit_cache;
 mod units;
 mod verify;
 mod weights;
 mod windows;
 mod wording;
+mod workers;
 
 pub use budget::Cancel;
 #[cfg(test)]

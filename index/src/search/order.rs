@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 
 use super::candidates::SegmentCandidates;
 use super::compile::{Atom, Compiled};
-use super::hands::Hands;
+use super::workers::Workers;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::query::About;
@@ -42,7 +42,7 @@ struct Class {
 }
 
 /// A segment whose trigram lists have not been read.
-struct Waiting {
+struct UnreadSegment {
     segment: u32,
     /// Upper bound of the priors of its candidates.
     highest: usize,
@@ -62,7 +62,7 @@ pub(crate) struct Order {
     len: usize,
     later: Vec<Later>,
     /// Unread segments, by ascending highest prior.
-    waiting: Vec<Waiting>,
+    waiting: Vec<UnreadSegment>,
     taken: usize,
 }
 
@@ -94,14 +94,14 @@ impl Order {
     pub(crate) fn by_prior(
         query: &Compiled,
         segments: &[SegmentCandidates],
-        hands: &Hands,
+        workers: &Workers,
     ) -> Result<Self, IndexError> {
         let of_segment = |(): &mut (), (segment, number)| {
             let documents = priors(query, segment)?;
             let highest = documents.last().map(|(prior, _)| *prior);
-            Ok(highest.map(|highest| Waiting { segment: number, highest, documents }))
+            Ok(highest.map(|highest| UnreadSegment { segment: number, highest, documents }))
         };
-        let found = hands.map(segments.iter().zip(0..).collect(), 1, || (), of_segment);
+        let found = workers.map(segments.iter().zip(0..).collect(), 1, || (), of_segment);
         let waiting = found.into_iter().filter_map(Result::transpose);
         let mut waiting = waiting.collect::<Result<Vec<_>, IndexError>>()?;
         waiting.sort_by_key(|waiting| (waiting.highest, Reverse(waiting.segment)));
@@ -113,7 +113,7 @@ impl Order {
         &mut self,
         query: &Compiled,
         segments: &[SegmentCandidates],
-        hands: &Hands,
+        workers: &Workers,
     ) -> Result<bool, IndexError> {
         let most = FIRST_SEGMENTS.max(self.taken);
         let next = self.waiting.split_off(self.waiting.len().saturating_sub(most));
@@ -121,15 +121,16 @@ impl Order {
             return Ok(false);
         }
         self.taken += next.len();
-        let classes = |(): &mut (), Waiting { segment, highest, documents }: Waiting| {
-            let may = &segments[segment as usize].read_lists(query)?.may;
-            let classes = documents.into_iter().map(|(prior, mut documents)| {
-                documents.and(may);
-                (prior, highest, Class::new(segment, documents))
-            });
-            Ok(classes.collect::<Vec<Later>>())
-        };
-        for classes in hands.map(next, 1, || (), classes) {
+        let classes =
+            |(): &mut (), UnreadSegment { segment, highest, documents }: UnreadSegment| {
+                let may = &segments[segment as usize].read_lists(query)?.may;
+                let classes = documents.into_iter().map(|(prior, mut documents)| {
+                    documents.and(may);
+                    (prior, highest, Class::new(segment, documents))
+                });
+                Ok(classes.collect::<Vec<Later>>())
+            };
+        for classes in workers.map(next, 1, || (), classes) {
             self.later.extend(classes?);
         }
         self.later.sort_by_key(|(prior, highest, class)| {

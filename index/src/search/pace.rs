@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use super::budget::Budget;
-use super::hands::Hands;
+use super::workers::Workers;
 
 /// Number of steps between two checks of the clock: about a millisecond, as a step takes some nanoseconds.
 const STEPS_PER_CHECK: usize = 1 << 18;
@@ -11,7 +11,7 @@ const STEPS_PER_CHECK: usize = 1 << 18;
 /// The limits of a search, and its share of the processors, as used by one thread.
 pub(crate) struct Pace<'a> {
     budget: &'a Budget,
-    hands: Option<&'a Hands<'a>>,
+    workers: Option<&'a Workers<'a>>,
     /// Number of steps until the next check of the clock.
     left: Cell<usize>,
 }
@@ -21,14 +21,14 @@ pub(crate) struct Pace<'a> {
 pub(crate) struct Stopped;
 
 impl<'a> Pace<'a> {
-    /// Creates the limits for one thread of a search. Use them within [`Hands::run`].
-    pub(crate) fn new(budget: &'a Budget, hands: &'a Hands<'a>) -> Self {
-        Self { budget, hands: Some(hands), left: Cell::new(STEPS_PER_CHECK) }
+    /// Creates the limits for one thread of a search. Use them within [`Workers::run`].
+    pub(crate) fn new(budget: &'a Budget, workers: &'a Workers<'a>) -> Self {
+        Self { budget, workers: Some(workers), left: Cell::new(STEPS_PER_CHECK) }
     }
 
     #[cfg(test)]
     pub(crate) fn alone(budget: &'a Budget) -> Self {
-        Self { budget, hands: None, left: Cell::new(STEPS_PER_CHECK) }
+        Self { budget, workers: None, left: Cell::new(STEPS_PER_CHECK) }
     }
 
     /// Counts steps before they are done, and checks the clock after many.
@@ -73,8 +73,8 @@ impl<'a> Pace<'a> {
     }
 
     fn give_way(&self) {
-        if let Some(hands) = self.hands {
-            hands.give_way();
+        if let Some(workers) = self.workers {
+            workers.give_way();
         }
     }
 }

@@ -31,11 +31,11 @@ pub(super) fn pin(
     let shards: Vec<_> = open.iter().filter(|shard| is_asked(shard.number())).cloned().collect();
     match &request.cursor {
         Some(text) => at_cursor(&shards, text, hash(request, count)),
-        None => Ok(as_they_are(shards, count, request)),
+        None => Ok(at_current_states(shards, count, request)),
     }
 }
 
-fn as_they_are(shards: Vec<Arc<Shard>>, count: u32, request: &SearchRequest) -> Pinned {
+fn at_current_states(shards: Vec<Arc<Shard>>, count: u32, request: &SearchRequest) -> Pinned {
     let snapshots: Vec<_> = shards.iter().map(|shard| shard.snapshot()).collect();
     let states = shards.iter().zip(&snapshots);
     let cursor = Cursor {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use super::collect::Collector;
-use super::compile::{Compiled, Expr, Ready};
+use super::compile::{Compiled, CompiledFilter, Expr};
 use super::key::{RankKey, RepositoryKey};
 use super::pace::{Pace, Stopped};
 use super::response::{Alert, Count, Match, MatchKind, Relation};
@@ -169,17 +169,19 @@ fn holds(
     })
 }
 
-fn passes(filter: &Ready, state: &RepositoryState) -> bool {
+fn passes(filter: &CompiledFilter, state: &RepositoryState) -> bool {
     match filter {
-        Ready::Repository(name) => name.is_match(&state.info.name),
-        Ready::Revision(name, _) => {
+        CompiledFilter::Repository(name) => name.is_match(&state.info.name),
+        CompiledFilter::Revision(name, _) => {
             let default = state.info.default_branch.as_ref();
             state.revisions.keys().any(|revision| {
                 name.is_match(revision) || default == Some(revision) && name.is_match("HEAD")
             })
         }
-        Ready::Ticket(_) => false,
-        Ready::Other(filter) => info_passes(filter, &state.info, &state.texts).unwrap_or(false),
+        CompiledFilter::Ticket(_) => false,
+        CompiledFilter::Other(filter) => {
+            info_passes(filter, &state.info, &state.texts).unwrap_or(false)
+        }
     }
 }
 

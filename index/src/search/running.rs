@@ -8,15 +8,15 @@ use super::candidates::SegmentCandidates;
 use super::chunks::ChunkOptions;
 use super::compile::Compiled;
 use super::execute::Mode;
-use super::hands::Hands;
-use super::kept::Kept;
 use super::key::{DocumentKey, RankKey};
 use super::output::Output;
 use super::pace::Pace;
 use super::parts::SearchedPart;
 use super::question::Shortlist;
 use super::response::{Chunk, Match, MatchKind, SearchRequest, SymbolHit};
+use super::unit_cache::UnitCache;
 use super::verify::{Interrupted, Verified, Verifier};
+use super::workers::Workers;
 use crate::IndexError;
 use crate::document::{RepositoryId, RepositoryInfo};
 use crate::query::tree::{ResultType, Select};
@@ -32,8 +32,8 @@ pub(crate) struct Running<'a> {
     pub(crate) segments: &'a [SegmentCandidates<'a>],
     pub(crate) budget: &'a Budget,
     pub(crate) output: Option<&'a dyn Output>,
-    pub(crate) hands: &'a Hands<'a>,
-    pub(crate) kept: &'a Kept,
+    pub(crate) workers: &'a Workers<'a>,
+    pub(crate) unit_cache: &'a UnitCache,
     /// The documents to read, if the query is a question.
     pub(crate) shortlist: Option<&'a Shortlist>,
 }
@@ -84,9 +84,9 @@ impl<'a> Running<'a> {
         Verifier::new(self.query, self.segments, self.pace(), keep)
     }
 
-    /// Returns the limits for one thread. Call it within [`Hands::run`].
+    /// Returns the limits for one thread. Call it within [`Workers::run`].
     pub(super) fn pace(&self) -> Pace<'a> {
-        Pace::new(self.budget, self.hands)
+        Pace::new(self.budget, self.workers)
     }
 
     pub(super) fn matches_of_result(&self) -> usize {
@@ -127,10 +127,10 @@ impl<'a> Running<'a> {
             .map(|(rank, verified)| (self.place_of(&verified), rank, verified))
             .collect();
         by_place.sort_unstable_by_key(|(place, rank, _)| (*place, *rank));
-        let mut made: Vec<(usize, Result<T, Interrupted>)> = self.hands.map(
+        let mut made: Vec<(usize, Result<T, Interrupted>)> = self.workers.map(
             by_place,
             4,
-            || self.verifier(self.matches_of_result()).with_kept(self.kept.filled()),
+            || self.verifier(self.matches_of_result()).with_cache(self.unit_cache.filled()),
             |verifier, (_, rank, verified)| (rank, make(verifier, verified)),
         );
         made.sort_unstable_by_key(|(rank, _)| *rank);

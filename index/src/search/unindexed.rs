@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::compile::{Compiled, Expr, Ready};
+use super::compile::{Compiled, CompiledFilter, Expr};
 use super::repositories::info_passes;
 use super::response::{
     Alert, NotInIndex, SKIPPED_ITEMS, SearchRequest, SkipReason, Skipped, UnindexedRepository,
@@ -94,10 +94,12 @@ fn may_match(query: &Compiled, expr: &Expr, one: &UnindexedRepository) -> Option
         Expr::Not(child) => may_match(query, child, one).map(|matches| !matches),
         Expr::Atom(_) => None,
         Expr::Filter(number) => match &query.filters[*number] {
-            Ready::Repository(name) => Some(name.is_match(&one.info.name)),
+            CompiledFilter::Repository(name) => Some(name.is_match(&one.info.name)),
             // Known only after the repository was fetched.
-            Ready::Revision(..) | Ready::Ticket(_) | Ready::Other(Filter::License(_)) => None,
-            Ready::Other(filter) => info_passes(filter, &one.info, &one.texts),
+            CompiledFilter::Revision(..)
+            | CompiledFilter::Ticket(_)
+            | CompiledFilter::Other(Filter::License(_)) => None,
+            CompiledFilter::Other(filter) => info_passes(filter, &one.info, &one.texts),
         },
     }
 }

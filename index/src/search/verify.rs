@@ -6,9 +6,9 @@ use std::sync::Arc;
 use super::candidates::SegmentCandidates;
 use super::compile::{Atom, Compiled, Expr, SymbolScope};
 use super::containers::Containers;
-use super::kept::{Kept, Key};
 use super::matches::Matches;
 use super::pace::{Pace, Stopped};
+use super::unit_cache::{Key, UnitCache};
 use crate::IndexError;
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::{Blob, Piece};
@@ -94,7 +94,7 @@ pub(crate) struct Verifier<'a> {
     cache: Vec<(Key, Arc<Vec<u8>>)>,
     next_slot: usize,
     /// Units that other verifiers of the search have read.
-    kept: Option<&'a Kept>,
+    kept: Option<&'a UnitCache>,
     pub(super) whole: Vec<u8>,
     /// Segment and number of the content in `whole`.
     whole_of: Option<(u32, u32)>,
@@ -124,12 +124,12 @@ impl<'a> Verifier<'a> {
     }
 
     /// Reuses the kept texts instead of reading them again.
-    pub(super) fn with_kept(self, kept: Option<&'a Kept>) -> Self {
+    pub(super) fn with_cache(self, kept: Option<&'a UnitCache>) -> Self {
         Self { kept, ..self }
     }
 
     /// Keeps the cached texts of a matching document, from which its result will be made.
-    pub(super) fn keep_texts(&self, verified: &Verified, kept: &Kept) {
+    pub(super) fn keep_texts(&self, verified: &Verified, kept: &UnitCache) {
         let candidates = &self.segments[verified.segment as usize];
         let unit = |piece| candidates.view.pieces.get(piece).unit;
         let pieces = candidates.blob_of(verified.document).piece_range();

@@ -7,13 +7,13 @@ use super::collect::{Collector, Page};
 use super::compile::Compiled;
 use super::cursor::Cursor;
 use super::execute::Mode;
-use super::hands::Hands;
 use super::held::Held;
 use super::order::{Candidate, Order};
 use super::output::Output;
 use super::response::Progress;
 use super::running::Running;
 use super::verify::{Interrupted, Verified, Verifier};
+use super::workers::Workers;
 use crate::IndexError;
 
 /// Content of the first window, in bytes. Results are ranked within a window. It must be large enough to contain the
@@ -98,13 +98,13 @@ impl<'a> Windows<'a> {
         mut order: Order,
         cursor: &Cursor,
     ) -> Result<Self, IndexError> {
-        let Running { query, segments, hands, .. } = running;
+        let Running { query, segments, workers, .. } = running;
         let mode = running.mode;
         // Every matching document is on the page, whatever its rank.
         let is_result_each = !mode.symbols && !mode.repositories && mode.page >= order.len();
         let at_once = running.output.filter(|_| mode.exhaustive && is_result_each);
         let start = usize::try_from(cursor.window).unwrap_or(usize::MAX);
-        while order.len() < start && order.read_more(query, segments, hands)? {}
+        while order.len() < start && order.read_more(query, segments, workers)? {}
         let start = start.min(order.len());
         let within = usize::try_from(cursor.within).unwrap_or(usize::MAX);
         let held = Held::default();
@@ -118,7 +118,7 @@ impl<'a> Windows<'a> {
         collector: &mut Collector,
     ) -> Result<Page, IndexError> {
         let mut page = self.so_far();
-        self.tell();
+        self.report_progress();
         loop {
             let (first, skipped) = (page.results.len(), self.within);
             let mut ready = match self.ready.take() {
@@ -181,7 +181,7 @@ impl<'a> Windows<'a> {
             None => self.verify(&window)?,
         };
         self.looked_at = self.start + window.len();
-        self.tell();
+        self.report_progress();
         let mut ready = collector.take_window(found).into_iter();
         ready.by_ref().take(self.within).for_each(drop);
         Ok(ready)
@@ -192,7 +192,7 @@ impl<'a> Windows<'a> {
         Page { looked_at: self.looked_at, of: self.order.len(), ..Page::default() }
     }
 
-    fn tell(&self) {
+    fn report_progress(&self) {
         if let Some(output) = self.running.output {
             let (verified, candidates) = (self.looked_at as u64, self.order.len() as u64);
             output.progress(Progress { verified, candidates });
@@ -209,8 +209,8 @@ impl<'a> Windows<'a> {
     }
 
     fn read_more(&mut self) -> Result<bool, IndexError> {
-        let Running { query, segments, hands, .. } = self.running;
-        self.order.read_more(query, segments, hands)
+        let Running { query, segments, workers, .. } = self.running;
+        self.order.read_more(query, segments, workers)
     }
 
     fn window(&mut self, start: usize) -> Result<Vec<Candidate>, IndexError> {
@@ -250,7 +250,7 @@ impl<'a> Windows<'a> {
             .collect();
         by_place.sort_unstable();
         let returned = self.running.request.limits.ranges_per_document;
-        let parts: Vec<Result<Vec<Verified>, IndexError>> = self.running.hands.map(
+        let parts: Vec<Result<Vec<Verified>, IndexError>> = self.running.workers.map(
             by_place.chunks(BATCH).collect(),
             1,
             || self.running.verifier(returned.max(RANKED_HITS)),
@@ -297,7 +297,7 @@ impl<'a> Windows<'a> {
                 verified.hits.shrink_to_fit();
                 self.held.add(size_of_val(&*verified.hits));
             }
-            _ => verifier.keep_texts(&verified, self.running.kept),
+            _ => verifier.keep_texts(&verified, self.running.unit_cache),
         }
         Ok(Some(verified))
     }
@@ -310,7 +310,7 @@ pub(crate) fn order_of(
     query: &Compiled,
     mode: &Mode,
     segments: &[SegmentCandidates],
-    hands: &Hands,
+    workers: &Workers,
 ) -> Result<Order, IndexError> {
     let reads = query.reads_content();
     loop {
@@ -321,14 +321,14 @@ pub(crate) fn order_of(
             room > 0
         };
         if !mode.exhaustive && !plain.from(0).all(fits) {
-            return Order::by_prior(query, segments, hands);
+            return Order::by_prior(query, segments, workers);
         }
         let unread: Vec<_> = segments.iter().filter(|segment| segment.read().is_none()).collect();
         if unread.is_empty() {
             return Ok(plain);
         }
         let read = |(): &mut (), segment: &SegmentCandidates| segment.read_lists(query).map(drop);
-        hands.map(unread, 1, || (), read).into_iter().collect::<Result<(), IndexError>>()?;
+        workers.map(unread, 1, || (), read).into_iter().collect::<Result<(), IndexError>>()?;
     }
 }
 

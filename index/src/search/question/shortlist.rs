@@ -11,10 +11,10 @@ use crate::IndexError;
 use crate::bits::Bits;
 use crate::search::candidates::SegmentCandidates;
 use crate::search::compile::Compiled;
-use crate::search::hands::Hands;
 use crate::search::order::Candidate;
 use crate::search::running::Running;
 use crate::search::verify::{Interrupted, Verified};
+use crate::search::workers::Workers;
 use crate::segment::block::UNIT_BYTES;
 
 /// Maximum number of documents that are read, and so of results.
@@ -76,12 +76,12 @@ impl SetWeights {
 }
 
 impl Shortlist {
-    /// Selects documents. Call it within [`Hands::run`].
+    /// Selects documents. Call it within [`Workers::run`].
     pub(crate) fn new(
         query: &Compiled,
         question: &Question,
         segments: &[SegmentCandidates],
-        hands: &Hands,
+        workers: &Workers,
     ) -> Result<Self, IndexError> {
         let look_up = |(): &mut (), number: usize| {
             let scope = &segments[number].read_lists(query)?.may;
@@ -89,7 +89,7 @@ impl Shortlist {
             let lookup = is_searched.then(|| Lookup::new(question, &segments[number], scope));
             Ok(lookup.transpose()?.map(|lookup| (number, lookup)))
         };
-        let lookups = hands.map((0..segments.len()).collect(), 1, || (), look_up);
+        let lookups = workers.map((0..segments.len()).collect(), 1, || (), look_up);
         let lookups: Vec<(usize, Lookup)> =
             lookups.into_iter().filter_map(Result::transpose).collect::<Result<_, IndexError>>()?;
         let all = || lookups.iter().map(|(_, lookup)| lookup);
@@ -103,7 +103,7 @@ impl Shortlist {
         let estimate = |(): &mut (), (number, lookup): &(usize, Lookup)| {
             Estimator { question, lookup, weights: &weights }.best(*number as u32, level)
         };
-        let mut entries = hands.map(lookups.iter().collect(), 1, || (), estimate).concat();
+        let mut entries = workers.map(lookups.iter().collect(), 1, || (), estimate).concat();
         let estimated = entries.len();
         keep_best(&mut entries, segments);
         let posting_bytes = all().map(|lookup| lookup.bytes).sum();
@@ -117,13 +117,13 @@ impl Shortlist {
         self.entries.iter().map(|entry| entry.candidate)
     }
 
-    /// Reads and scores the documents. Returns those that contain a term. Call it within [`Hands::run`].
+    /// Reads and scores the documents. Returns those that contain a term. Call it within [`Workers::run`].
     pub(crate) fn answer(
         &self,
         question: &Question,
         running: Running,
     ) -> Result<Vec<Verified>, IndexError> {
-        let read = running.hands.map(
+        let read = running.workers.map(
             self.candidates().collect(),
             BATCH,
             || (running.verifier(0), Vec::new()),
@@ -144,7 +144,7 @@ impl Shortlist {
         let score = |(): &mut (), reading: Reading| {
             scorer.score(&running.segments[reading.candidate.segment as usize], &reading)
         };
-        Ok(running.hands.map(readings, BATCH, || (), score).into_iter().flatten().collect())
+        Ok(running.workers.map(readings, BATCH, || (), score).into_iter().flatten().collect())
     }
 
     /// Returns the number of pieces that contain each term. Trigram lists overstate it, by as much in the pieces that

@@ -13,9 +13,9 @@ const MOST: usize = 128;
 
 /// Decompressed units, shared by the threads of a search.
 #[derive(Default)]
-pub(crate) struct Kept(Mutex<HashMap<Key, Arc<Vec<u8>>>>);
+pub(crate) struct UnitCache(Mutex<HashMap<Key, Arc<Vec<u8>>>>);
 
-impl Kept {
+impl UnitCache {
     /// Keeps the text of a unit, unless the maximum is reached.
     pub(super) fn keep(&self, unit: Key, text: &Arc<Vec<u8>>) {
         let mut kept = self.0.lock();

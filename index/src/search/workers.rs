@@ -16,7 +16,7 @@ const TURN: Duration = Duration::from_millis(10);
 /// Maximum number of items that a thread takes at once while many are left, as a multiple of the minimum.
 const MOST_AT_ONCE: usize = 4;
 
-pub(crate) struct Hands<'a> {
+pub(crate) struct Workers<'a> {
     pool: &'a ThreadPool,
     turns: &'a Turns,
     /// Number of the caller ([`SearchRequest::caller`](super::SearchRequest::caller)).
@@ -28,7 +28,7 @@ pub(crate) struct Hands<'a> {
 }
 
 /// Guard for the time in which the search's own thread waits for the others. It has a processor again after the drop.
-struct Idle<'a>(&'a Hands<'a>);
+struct Idle<'a>(&'a Workers<'a>);
 
 /// Items that no thread has taken yet, and the results of the others.
 struct Work<T, R> {
@@ -38,7 +38,7 @@ struct Work<T, R> {
     made: Vec<(usize, Vec<R>)>,
 }
 
-impl<'a> Hands<'a> {
+impl<'a> Workers<'a> {
     pub(crate) fn new(pool: &'a ThreadPool, turns: &'a Turns, caller: u64) -> Self {
         let since = Mutex::new(Instant::now());
         Self { pool, turns, caller, since, is_idle: AtomicBool::new(false) }
@@ -51,7 +51,7 @@ impl<'a> Hands<'a> {
         work()
     }
 
-    /// Calls `make` for all items and returns the values in their order. Call it within [`Hands::run`]. Each thread
+    /// Calls `make` for all items and returns the values in their order. Call it within [`Workers::run`]. Each thread
     /// takes at least `at_once` items at a time, and has its own `state`.
     pub(crate) fn map<T: Send, S, R: Send>(
         &self,
@@ -158,10 +158,10 @@ impl<'a> Hands<'a> {
 
 impl Drop for Idle<'_> {
     fn drop(&mut self) {
-        let Self(hands) = self;
-        if !hands.is_idle.swap(false, Ordering::SeqCst) {
-            hands.turns.take_again(hands.caller);
-            hands.begin_turn();
+        let Self(workers) = self;
+        if !workers.is_idle.swap(false, Ordering::SeqCst) {
+            workers.turns.take_again(workers.caller);
+            workers.begin_turn();
         }
     }
 }
@@ -177,8 +177,8 @@ mod tests {
     use super::*;
 
     /// Makes `count` items and returns them in the order of the results, each with the thread that made it.
-    fn made(hands: &Hands, count: u64, each: Duration) -> Vec<(u64, ThreadId)> {
-        hands.run(|| {
+    fn made(workers: &Workers, count: u64, each: Duration) -> Vec<(u64, ThreadId)> {
+        workers.run(|| {
             let make = |before: &mut u64, item: u64| {
                 // Each thread takes items in ascending order.
                 assert!(*before <= item);
@@ -186,7 +186,7 @@ mod tests {
                 thread::sleep(each);
                 (item, thread::current().id())
             };
-            hands.map((0..count).collect(), 1, || 0, make)
+            workers.map((0..count).collect(), 1, || 0, make)
         })
     }
 
@@ -194,9 +194,9 @@ mod tests {
     fn what_several_threads_make_is_in_order() {
         let pool = ThreadPoolBuilder::new().num_threads(2).build().unwrap();
         let turns = Turns::new(2);
-        let hands = Hands::new(&pool, &turns, 0);
+        let workers = Workers::new(&pool, &turns, 0);
         for (count, each) in [(0, 0), (1, 0), (5_000, 0), (100, 200)] {
-            let made = made(&hands, count, Duration::from_micros(each));
+            let made = made(&workers, count, Duration::from_micros(each));
             assert!(made.iter().map(|made| made.0).eq(0..count));
             if each > 0 {
                 let threads: HashSet<ThreadId> = made.iter().map(|made| made.1).collect();
@@ -213,21 +213,21 @@ mod tests {
         let (has_begun, has_ended) = (AtomicBool::new(false), AtomicBool::new(false));
         thread::scope(|scope| {
             scope.spawn(|| {
-                let hands = Hands::new(&pool, &turns, 1);
-                hands.run(|| {
+                let workers = Workers::new(&pool, &turns, 1);
+                workers.run(|| {
                     let make = |(): &mut (), _| {
                         has_begun.store(true, Ordering::Relaxed);
                         thread::sleep(Duration::from_millis(1));
                     };
-                    hands.map((0..3_000).collect(), 1, || (), make)
+                    workers.map((0..3_000).collect(), 1, || (), make)
                 });
                 has_ended.store(true, Ordering::Relaxed);
             });
             while !has_begun.load(Ordering::Relaxed) {
                 thread::yield_now();
             }
-            let hands = Hands::new(&pool, &turns, 2);
-            assert_eq!(made(&hands, 1, Duration::ZERO).len(), 1);
+            let workers = Workers::new(&pool, &turns, 2);
+            assert_eq!(made(&workers, 1, Duration::ZERO).len(), 1);
             assert!(!has_ended.load(Ordering::Relaxed));
         });
     }
@@ -243,16 +243,16 @@ mod tests {
                 for caller in 1..=3 {
                     let (pool, turns, begun, is_over) = (&pool, &turns, &begun, &is_over);
                     scope.spawn(move || {
-                        let hands = Hands::new(pool, turns, caller);
+                        let workers = Workers::new(pool, turns, caller);
                         let make = |(): &mut (), item| {
                             begun.fetch_add(1, Ordering::Relaxed);
                             while !is_over.load(Ordering::Relaxed) {
-                                hands.give_way();
+                                workers.give_way();
                             }
                             item
                         };
                         let items: Vec<usize> = (0..2 * processors).collect();
-                        let made = hands.run(|| hands.map(items.clone(), 1, || (), make));
+                        let made = workers.run(|| workers.map(items.clone(), 1, || (), make));
                         assert_eq!(made, items);
                     });
                 }
@@ -260,8 +260,8 @@ mod tests {
                     thread::yield_now();
                 }
                 for _ in 0..20 {
-                    let hands = Hands::new(&pool, &turns, 4);
-                    assert_eq!(made(&hands, 3, Duration::ZERO).len(), 3);
+                    let workers = Workers::new(&pool, &turns, 4);
+                    assert_eq!(made(&workers, 3, Duration::ZERO).len(), 3);
                 }
                 is_over.store(true, Ordering::Relaxed);
             });
