@@ -23,7 +23,7 @@ pub struct Me {
     pub roles: BTreeSet<String>,
     /// Its groups.
     pub groups: BTreeSet<String>,
-    /// What its token is restricted to; null for everything that the roles allow.
+    /// Scopes of the token; null allows everything that the roles allow.
     pub scopes: Option<BTreeSet<String>>,
     /// How it signed in: `local`, `administratorToken`, `token` or `openId`.
     pub sign_in: String,
@@ -57,25 +57,25 @@ fn names(scopes: &BTreeSet<Scope>) -> BTreeSet<String> {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct TokenRequest {
-    /// What it is for.
+    /// Purpose of the token.
     pub description: String,
-    /// Whom it signs in; the caller when missing. For anyone else the caller needs the action `ManageTokens`.
+    /// Principal of the token; default: the caller. Another one needs the action `ManageTokens`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub principal: Option<String>,
-    /// Tenant that it signs in to; the caller's when missing. Others need the administrator token.
+    /// Tenant of the token; default: the caller's. Another one needs the administrator token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tenant: Option<String>,
-    /// Roles that it gives; the caller's when missing. For others than the caller's it needs `ManageTokens`.
+    /// Roles of the token; default: the caller's. Other roles need `ManageTokens`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub roles: Option<BTreeSet<String>>,
-    /// Groups that it gives; the caller's when missing. For others than the caller's it needs `ManageTokens`.
+    /// Groups of the token; default: the caller's. Other groups need `ManageTokens`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub groups: Option<BTreeSet<String>>,
-    /// What it is restricted to: `search`, `repositories`, `administration`, `cluster`; everything that the roles
-    /// allow when missing.
+    /// Scopes of the token: `search`, `repositories`, `administration`, `cluster`. Default:
+    /// everything that the roles allow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scopes: Option<BTreeSet<String>>,
-    /// Days until it expires; it never does when missing.
+    /// Days until the token expires; default: never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, maximum = 36_500)]
     pub expires_in_days: Option<u32>,
@@ -87,15 +87,15 @@ pub struct TokenRequest {
 pub struct Token {
     /// Id, by which it is revoked.
     pub id: String,
-    /// Whom it signs in.
+    /// Principal of the token.
     pub principal: String,
-    /// What it is for.
+    /// Purpose of the token.
     pub description: String,
     /// Roles that it gives.
     pub roles: BTreeSet<String>,
     /// Groups that it gives.
     pub groups: BTreeSet<String>,
-    /// What it is restricted to; null for everything that the roles allow.
+    /// Scopes of the token; null allows everything that the roles allow.
     pub scopes: Option<BTreeSet<String>>,
     /// When it was created.
     pub created_at: String,
@@ -131,9 +131,9 @@ impl From<TokenRecord> for Token {
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CreatedToken {
-    /// The token itself. It is shown this once, and sent as `Authorization: Bearer …`.
+    /// The secret, for `Authorization: Bearer …`. It is shown only once.
     pub secret: String,
-    /// All else of it.
+    /// The other properties of the token.
     pub token: Token,
 }
 
@@ -159,7 +159,7 @@ pub struct PolicyVersion {
     /// Who stored it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created_by: Option<String>,
-    /// What was changed, and why.
+    /// Description of the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comment: Option<String>,
 }
@@ -204,15 +204,16 @@ pub struct PolicyVersionList {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct PolicyRequest {
-    /// Cedar texts by the names of their documents: all policies that there are to be.
+    /// The complete set of policies: Cedar texts by document name.
     pub documents: BTreeMap<String, String>,
-    /// What was changed, and why.
+    /// Description of the change.
     #[serde(default)]
     pub comment: String,
-    /// The version that they replace: 409 when another one is in force by now. The newest when missing.
+    /// The version to replace; the request fails with 409 if another one is in force. Default: the
+    /// newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<u64>,
-    /// Only check whether they are valid, and what they would change.
+    /// Only validate the policies, and preview their effect.
     #[serde(default)]
     pub dry_run: bool,
 }
@@ -239,7 +240,7 @@ pub struct PolicyDocument {
 pub struct PolicyChanged {
     /// The version in force: the new one, or with `dryRun` the one before.
     pub version: u64,
-    /// What is valid and probably not meant.
+    /// Warnings about policies that are valid but probably mistaken.
     pub warnings: Vec<String>,
     /// With `dryRun`, what the policies would change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -256,8 +257,8 @@ pub struct PolicyPreview {
     pub decisions: Vec<DecisionChange>,
     /// Number of decisions that were compared.
     pub compared: u64,
-    /// Number of decisions that could not be compared, because what they were about is gone, or because the
-    /// administrator token made them.
+    /// Number of decisions that could not be compared, because their resource is gone or their
+    /// caller used the administrator token.
     pub skipped: u64,
 }
 
@@ -271,9 +272,9 @@ pub struct PermissionChange {
     pub name: String,
     /// The action.
     pub action: String,
-    /// On which resources it is allowed: `none`, `own`, `some` or `all`.
+    /// Resources on which the action is allowed now: `none`, `own`, `some` or `all`.
     pub before: String,
-    /// On which it would be.
+    /// Resources on which the action would be allowed.
     pub after: String,
     /// A resource on which it would change; null for a tenant or the cluster.
     pub example: Option<String>,
@@ -285,15 +286,15 @@ pub struct PermissionChange {
 pub struct DecisionChange {
     /// Tenant of the principal.
     pub tenant: String,
-    /// Who wanted it.
+    /// Name of the caller.
     pub principal: String,
     /// The action.
     pub action: String,
     /// Resource of the action.
     pub resource: String,
-    /// How often.
+    /// Number of times that the decision was made.
     pub times: u64,
-    /// When it was last.
+    /// Time of the last one.
     pub last_at: String,
     /// Whether it would be allowed; the policies in force decide the opposite.
     pub allowed: bool,
@@ -316,12 +317,12 @@ pub struct CheckRequest {
     /// The repository, by name, id or URL, or the URL of a request; not for actions on the tenant or the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resource: Option<String>,
-    /// Policies to decide by, as Cedar texts by the names of their documents; those in force when missing.
+    /// Policies to evaluate, as Cedar texts by document name. Default: those in force.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub documents: Option<BTreeMap<String, String>>,
 }
 
-/// A decision, and why.
+/// A decision with its explanation.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Checked {
@@ -341,7 +342,7 @@ pub struct AuditEntry {
     pub sequence: u64,
     /// When it was written.
     pub at: String,
-    /// Who wanted it.
+    /// Name of the caller.
     pub principal: String,
     /// How the principal had signed in.
     pub sign_in: String,
@@ -353,12 +354,12 @@ pub struct AuditEntry {
     pub allowed: bool,
     /// Id of the request.
     pub request_id: String,
-    /// Anything else that is worth knowing.
+    /// Further details.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
-    /// SHA-256 of the record, which holds that of the one before.
+    /// SHA-256 of the record, which includes the hash of the previous record.
     pub hash: String,
-    /// Why the record cannot be read. All else but its number is empty then.
+    /// Why the record cannot be read. If present, all other fields but the number are empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreadable: Option<String>,
 }
@@ -401,14 +402,14 @@ impl From<AuditRecord> for AuditEntry {
 }
 
 impl AuditEntry {
-    /// The action, with the operation where the action's name does not say it.
+    /// Returns the action, and the operation if the action's name does not imply it.
     pub fn operation(&self) -> String {
         let operation = self.details().and_then(|detail| detail.operation).unwrap_or_default();
         let is_said = self.action.to_lowercase().contains(&operation) || operation == "read";
         if is_said { self.action.clone() } else { format!("{} ({operation})", self.action) }
     }
 
-    /// The resource, with the URL of a repository.
+    /// Returns the resource, with the URL if it is a repository.
     pub fn object(&self) -> String {
         match self.details().and_then(|detail| detail.url) {
             Some(url) => format!("{} ({url})", self.resource),
@@ -439,21 +440,23 @@ pub struct AuditVerified {
     pub first: u64,
     /// Number of the last one.
     pub last: u64,
-    /// Hash of the last one: kept elsewhere, it later proves that nothing before it was changed.
+    /// Hash of the last record. Stored elsewhere, it later proves that no earlier record was
+    /// changed.
     pub hash: String,
 }
 
-/// The first thing in an audit log that is not what was written.
+/// The first inconsistency in an audit log.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BrokenAudit {
     /// Tenant of the log.
     pub tenant: String,
-    /// Number of the first record that does not fit; null when the stored ends of the log do not.
+    /// Number of the first inconsistent record; null if the stored ends of the log are
+    /// inconsistent.
     pub sequence: Option<u64>,
-    /// Time of the record at this place; null when there is none that can be read.
+    /// Time of that record; null if it cannot be read.
     pub at: Option<String>,
-    /// What does not fit.
+    /// Description of the inconsistency.
     pub reason: String,
     /// Number of the last record before that is certainly intact; null when there is none.
     pub intact: Option<u64>,
@@ -486,37 +489,37 @@ pub struct LoginStarted {
     pub verification_uri_complete: Option<String>,
     /// When the code expires.
     pub expires_at: String,
-    /// For the next request.
+    /// State to send with the next request.
     pub session: String,
 }
 
-/// What the request before gave.
+/// The state of a sign-in.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct LoginSession {
-    /// Its `session`.
+    /// `session` of the previous response.
     pub session: String,
 }
 
-/// How far a sign-in is.
+/// The progress of a sign-in.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase", tag = "state")]
 pub enum LoginPoll {
     /// The person has not confirmed yet.
     Pending {
-        /// When to ask again.
+        /// Seconds to wait before the next request.
         poll_after_seconds: u64,
-        /// For the next request.
+        /// State to send with the next request.
         session: String,
     },
     /// The person has signed in.
     SignedIn {
-        /// What requests are made with.
+        /// The credential for API requests.
         credential: Credential,
     },
 }
 
-/// What a person who has signed in makes requests with.
+/// The credential of a signed-in person.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Credential {
@@ -524,6 +527,6 @@ pub struct Credential {
     pub token: String,
     /// When it expires.
     pub expires_at: String,
-    /// For `/api/v1/login/refresh`, which gives a new one.
+    /// State for `/api/v1/login/refresh`, which renews the credential.
     pub session: String,
 }

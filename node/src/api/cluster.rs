@@ -3,20 +3,19 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// How the cluster is.
+/// Health of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Health {
-    /// Everything is served, and everything may change.
+    /// All shards are served and writable.
     Green,
-    /// Everything is served; something is not as it should be.
+    /// All shards are served, but something needs attention.
     Yellow,
-    /// Something is not served.
+    /// Some shards are not served.
     Red,
 }
 
 impl Health {
-    /// The API's word for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Green => "green",
@@ -34,13 +33,13 @@ pub struct ClusterStatus {
     pub cluster_id: String,
     /// Name of the node that answers.
     pub node: String,
-    /// How the cluster is.
+    /// Health of the cluster.
     pub status: Health,
     /// Why it is not green.
     pub reasons: Vec<String>,
     /// Version of the shard map that this node follows.
     pub map_version: u64,
-    /// Version of the access policies that this node decides by; missing without access control, and where they come
+    /// Version of the access policies on this node; missing without access control, or if they come
     /// from files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy_version: Option<u64>,
@@ -48,15 +47,15 @@ pub struct ClusterStatus {
     pub raft: Raft,
     /// Number of shards, fixed when the cluster was made.
     pub shards: u32,
-    /// Every member, and whoever gossip has heard of.
+    /// All members, and all other nodes known from gossip.
     pub nodes: Vec<Node>,
     /// Shards that are not served, or not by as many nodes as they should be.
     pub unhealthy_shards: Vec<Shard>,
     /// Shards that are being copied to another node.
     pub moves: Vec<Move>,
-    /// Shards that nodes bring to their disks, as far as they have told.
+    /// Shard downloads that nodes have reported.
     pub restores: Vec<Restore>,
-    /// What failed last on this node.
+    /// The last failure on this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<Failure>,
 }
@@ -65,18 +64,17 @@ pub struct ClusterStatus {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Raft {
-    /// What the node is in it: `leader`, `follower`, `candidate`, `learner`, `stopped`, `waiting` for room
-    /// on its disk, or `outside`: of the last two it knows by gossip how the group is.
+    /// Role of the node: `leader`, `follower`, `candidate`, `learner`, `stopped`, `waiting` (for
+    /// disk space) or `outside`. In the last two, it knows the group's state from gossip.
     pub role: String,
     /// Its term.
     pub term: u64,
     /// Name of the leader; missing while there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
-    /// Names of those who vote.
+    /// Names of the voters.
     pub voters: Vec<String>,
-    /// Those of them that are here without the disk that they vote with, as far as the node knows: their votes go
-    /// to others.
+    /// Voters that are known to have returned without their disk. Their votes are reassigned.
     #[serde(default)]
     pub lost_voters: Vec<String>,
     /// Position of the last entry in this node's log.
@@ -87,7 +85,7 @@ pub struct Raft {
     pub applied: u64,
 }
 
-/// Which voters of the Raft group are lost for ever.
+/// The voters of the Raft group that are permanently lost.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RecoverRequest {
@@ -98,7 +96,7 @@ pub struct RecoverRequest {
     pub dry_run: bool,
 }
 
-/// What becomes of the Raft group.
+/// The plan for recovering the Raft group.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RecoverPlan {
@@ -106,7 +104,7 @@ pub struct RecoverPlan {
     pub node: String,
     /// Voters that still run, and join the new group once they have restarted.
     pub stays: Vec<String>,
-    /// Whether nothing was changed.
+    /// Whether this is only a plan.
     pub dry_run: bool,
 }
 
@@ -116,36 +114,36 @@ pub struct RecoverPlan {
 pub struct Node {
     /// Its name.
     pub name: String,
-    /// `alive`, `suspected` (slow to answer), `joining` (heard of, no heartbeat seen yet), `draining`,
-    /// `left` or `dead`.
+    /// `alive`, `suspected` (slow to answer), `joining` (known, but no heartbeat seen yet),
+    /// `draining`, `left` or `dead`.
     pub state: String,
-    /// Changes at each start; 0 for one that gossip has not heard of.
+    /// Changes at each start; 0 for a node that is unknown to gossip.
     pub generation: u64,
     /// Address of its HTTP API.
     pub http: String,
-    /// Address for other nodes' calls.
+    /// Its gRPC address for other nodes.
     pub grpc: String,
     /// Address of its gossip.
     pub gossip: String,
     /// Version of its program.
     pub version: String,
-    /// Milliseconds since its heartbeat was seen to change; missing for one that was never heard of.
+    /// Milliseconds since its last heartbeat; missing if none was seen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heartbeat_age_ms: Option<u64>,
-    /// How unusual that is (phi accrual), where there is enough to tell.
+    /// Suspicion level of the phi accrual failure detector; missing without enough heartbeats.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub phi: Option<f64>,
-    /// Busy processors, in thousandths of them all.
+    /// Processor load, in thousandths of all processors.
     pub load_permille: u32,
-    /// Bytes of the disk that its data is on.
+    /// Size of its data disk, in bytes.
     pub disk_total: u64,
-    /// Bytes of them that are free.
+    /// Free bytes on its data disk.
     pub disk_free: u64,
-    /// Shards that the map gives it.
+    /// Number of shards that it owns.
     pub shards_owned: u32,
-    /// Shards of which the map makes it a replica.
+    /// Number of shards of which it is a replica.
     pub shards_replicated: u32,
-    /// Shards that it says it serves.
+    /// Number of shards that it reports as served.
     pub shards_serving: u32,
     /// Whether it votes.
     pub voter: bool,
@@ -159,48 +157,48 @@ pub struct Shard {
     pub shard: u32,
     /// Grows by one with each change of owner.
     pub epoch: u64,
-    /// Who writes it.
+    /// The node that writes the shard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
-    /// Who else holds it.
+    /// The nodes that hold copies.
     pub replicas: Vec<String>,
-    /// Where it is to stay.
+    /// The node that the shard is pinned to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pin: Option<String>,
-    /// Who gets it.
+    /// The target node of a move in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moving_to: Option<String>,
     /// `serving`, `suspected` (served, by a node that is slow to answer or gone), `read-only` (searched, and not
     /// indexed until the database answers), `restoring`, `unavailable` or `unassigned`.
     pub state: String,
-    /// What it waits for, where it is not as it should be.
+    /// What an unhealthy shard is waiting for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
-    /// Bytes of its index, as far as the owner has told.
+    /// Size of its index in bytes, as reported by the owner.
     pub bytes: u64,
 }
 
-/// A shard on its way.
+/// A shard move.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Move {
     /// Its number.
     pub shard: u32,
-    /// Who has it.
+    /// The current owner.
     pub from: String,
-    /// Who gets it.
+    /// The target node.
     pub to: String,
     /// Bytes of its index.
     pub bytes: u64,
-    /// Bytes of them that are there.
+    /// Bytes copied so far.
     #[serde(default)]
     pub bytes_done: u64,
-    /// Milliseconds until it is there at the speed so far; missing before there is one.
+    /// Estimated milliseconds until the end; missing while the speed is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remaining_ms: Option<u64>,
 }
 
-/// A shard that a node brings to its disk: as its new owner, or as a copy.
+/// A node's download of a shard, as its new owner or as a copy.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Restore {
@@ -208,22 +206,22 @@ pub struct Restore {
     pub shard: u32,
     /// The node.
     pub node: String,
-    /// Bytes that are there.
+    /// Bytes downloaded so far.
     pub bytes_done: u64,
-    /// Bytes that will be there.
+    /// Total bytes to download.
     pub bytes_total: u64,
-    /// Milliseconds until then at the speed so far; missing before there is one.
+    /// Estimated milliseconds until the end; missing while the speed is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remaining_ms: Option<u64>,
 }
 
-/// Something that failed.
+/// A failure on a node.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Failure {
-    /// When.
+    /// Time of the failure.
     pub at: String,
-    /// What, and why.
+    /// What failed, and why.
     pub message: String,
 }
 
@@ -233,7 +231,7 @@ pub struct Failure {
 pub struct ShardList {
     /// Version of the shard map.
     pub map_version: u64,
-    /// By their numbers.
+    /// The shards, ordered by number.
     pub shards: Vec<Shard>,
 }
 
@@ -241,11 +239,11 @@ pub struct ShardList {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeList {
-    /// By their names.
+    /// The nodes, ordered by name.
     pub nodes: Vec<Node>,
 }
 
-/// A plan of who is to own what.
+/// A rebalancing plan.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Rebalance {
@@ -253,13 +251,13 @@ pub struct Rebalance {
     pub dry_run: bool,
     /// Shards that move.
     pub moves: Vec<Move>,
-    /// Bytes that move with them.
+    /// Total size of the moved shards, in bytes.
     pub bytes: u64,
     /// What each node holds before and after.
     pub nodes: Vec<Balance>,
 }
 
-/// What a node holds.
+/// The shards of a node before and after a rebalancing.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Balance {
@@ -269,8 +267,8 @@ pub struct Balance {
     pub shards_before: u32,
     /// Shards that it will own.
     pub shards_after: u32,
-    /// Bytes of what it owns.
+    /// Size of its shards now, in bytes.
     pub bytes_before: u64,
-    /// Bytes of what it will own.
+    /// Size of its shards afterwards, in bytes.
     pub bytes_after: u64,
 }

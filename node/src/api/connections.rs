@@ -7,56 +7,59 @@ use utoipa::ToSchema;
 
 use super::time_of;
 
-/// A forge to connect. What is missing stays as it is where the forge is connected already.
+/// A forge to connect. For a connected forge, missing fields stay unchanged.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ConnectRequest {
     /// The forge, or one of its organisations, groups or users: `https://git.example.com/acme`.
     pub url: String,
-    /// `github`, `gitlab`, `gitea`, `bitbucket` or `list`; found out when missing.
+    /// `github`, `gitlab`, `gitea`, `bitbucket` or `list`; detected when missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
-    /// Which repositories to add; all of a new connection when missing.
+    /// Which repositories to add. Default for a new connection: all.
     #[serde(default)]
     pub filter: FilterChange,
-    /// Who finds its repositories; `policies` for a new connection when missing. Where it is `forge`, `policies` alone
-    /// changes nothing, as commands of earlier versions always send it: add `showPrivate`.
+    /// Source of permissions. Default for a new connection: `policies`. Changing from `forge` to
+    /// `policies` also needs `showPrivate`, because earlier versions of the command always send
+    /// `policies`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub permissions: Option<Permissions>,
-    /// With `policies`: from now on, everyone whom the policies allow it finds the private repositories, too.
+    /// With `policies`: confirms that everyone whom the policies allow will find the private
+    /// repositories too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub show_private: bool,
 }
 
-/// Changes of a [`ConnectionFilter`]. What is missing stays as it is; an empty list, `false` and 0 set back.
+/// Changes of a [`ConnectionFilter`]. Missing fields stay unchanged; an empty list, `false` and 0
+/// reset a field.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct FilterChange {
-    /// Only those whose name matches one of these globs, such as `acme/api-*`.
+    /// Add only repositories whose name matches one of these globs, such as `acme/api-*`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub include: Option<Vec<String>>,
-    /// Not those whose name matches one of these globs.
+    /// Skip repositories whose name matches one of these globs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exclude: Option<Vec<String>>,
-    /// Only those with one of these topics.
+    /// Add only repositories with one of these topics.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topics: Option<Vec<String>>,
-    /// No forks.
+    /// Skip forks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub no_forks: Option<bool>,
-    /// No archived ones.
+    /// Skip archived repositories.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub no_archived: Option<bool>,
-    /// Their issues, pull requests, wikis and people, too.
+    /// Also index issues, pull requests, wikis and people.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub issues: Option<bool>,
-    /// None that are larger than so many MiB, where the forge tells their size; 0 for any size.
+    /// Skip repositories above this size in MiB, if the forge reports sizes; 0 for no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_megabytes: Option<u64>,
 }
 
 impl FilterChange {
-    /// A filter with these changes.
+    /// Applies these changes to a filter.
     pub fn of(&self, before: ConnectionFilter) -> ConnectionFilter {
         let change = self.clone();
         ConnectionFilter {
@@ -74,19 +77,19 @@ impl FilterChange {
     }
 }
 
-/// Who finds the repositories of a forge.
+/// The source of permissions for a forge's repositories.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum Permissions {
-    /// Whom the policies allow it.
+    /// The policies alone decide.
     #[default]
     Policies,
-    /// Of those, the ones to whom the forge shows them: their names are their login names there.
+    /// The policies and the forge must both allow access. A principal's name is its login name on
+    /// the forge.
     Forge,
 }
 
 impl Permissions {
-    /// Whether the policies alone decide.
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }
@@ -96,25 +99,25 @@ impl Permissions {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct ConnectionFilter {
-    /// Only those whose name matches one of these globs, such as `acme/api-*`.
+    /// Add only repositories whose name matches one of these globs, such as `acme/api-*`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub include: Vec<String>,
-    /// Not those whose name matches one of these globs.
+    /// Skip repositories whose name matches one of these globs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub exclude: Vec<String>,
-    /// Only those with one of these topics.
+    /// Add only repositories with one of these topics.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<String>,
-    /// No forks.
+    /// Skip forks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub no_forks: bool,
-    /// No archived ones.
+    /// Skip archived repositories.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub no_archived: bool,
-    /// Their issues, pull requests, wikis and people, too.
+    /// Also index issues, pull requests, wikis and people.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub issues: bool,
-    /// None that are larger than so many MiB, where the forge tells their size.
+    /// Skip repositories above this size in MiB, if the forge reports sizes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_megabytes: Option<u64>,
 }
@@ -131,32 +134,35 @@ pub struct Connection {
     pub kind: String,
     /// Which repositories are added.
     pub filter: ConnectionFilter,
-    /// Who finds them.
+    /// Source of permissions.
     pub permissions: Permissions,
-    /// Whether the forge tells by itself what happens, as far as this server has set that up.
+    /// Whether this server has set up a webhook on the forge.
     pub has_webhook: bool,
-    /// Repositories that the forge has and the filter lets through.
+    /// Number of the forge's repositories that pass the filter.
     pub repositories: u64,
-    /// Of those, the ones that were added.
+    /// Number of those that were added.
     pub added: u64,
-    /// Those that cannot be added.
+    /// Number of those that cannot be added.
     pub failed: u64,
-    /// Those that were added and cannot be fetched or indexed.
+    /// Number of added repositories that cannot be fetched or indexed.
     #[serde(default)]
     pub broken: u64,
-    /// Why the issues of one of them cannot be read.
+    /// Why the issues of a repository cannot be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issues_error: Option<String>,
-    /// Those of which the forge does not tell everything. With its permissions, nobody finds them if they may be private.
+    /// Number of repositories whose data from the forge is incomplete. With the forge's
+    /// permissions, nobody finds those that may be private.
     #[serde(default)]
     pub untold: u64,
-    /// Whether nobody finds the private ones, as the forge has not told for too long who may read them.
+    /// Whether private repositories are hidden from everyone, because their permissions are too
+    /// old.
     #[serde(default)]
     pub permissions_outdated: bool,
-    /// The first repositories that cannot be added, or of which the forge does not tell everything. Lists leave it out.
+    /// The first repositories that cannot be added, or whose data from the forge is incomplete.
+    /// Missing in lists.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<RepositoryError>,
-    /// Who finds the private repositories, where nobody has chosen that.
+    /// Explains who finds the private repositories, if no source of permissions was chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notice: Option<String>,
     /// When all of the forge was last listed; null before the first time.
@@ -165,18 +171,18 @@ pub struct Connection {
     pub next_look_at: String,
     /// Why the last attempt failed.
     pub last_error: Option<String>,
-    /// Stable code of it.
+    /// Stable code of the last error.
     pub last_error_code: Option<String>,
     /// When it was added.
     pub created_at: String,
     /// Who added it.
     pub created_by: String,
-    /// Where the forge can tell of pushes. Lists leave it out.
+    /// Settings for a webhook on the forge. Missing in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhook: Option<Webhook>,
 }
 
-/// Why a repository of a forge is not as it is there.
+/// An error about one of a forge's repositories.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RepositoryError {
     /// Its name on the forge.
@@ -185,7 +191,7 @@ pub struct RepositoryError {
     pub error: String,
 }
 
-/// What a forge needs to tell of pushes.
+/// Settings for a webhook on the forge.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Webhook {
     /// Path of this server to send messages to, as JSON.
@@ -201,7 +207,6 @@ fn exposed<S: Serializer>(secret: &Secret, serializer: S) -> Result<S::Ok, S::Er
 }
 
 impl Connection {
-    /// A connection of the catalog, with its repositories counted.
     pub fn new(connection: catalog::Connection, counts: catalog::ConnectedCounts) -> Self {
         Self {
             id: connection.id.to_string(),

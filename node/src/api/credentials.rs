@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 use super::time_of;
 
-/// Where a secret is: exactly one of these. `Debug` does not show it.
+/// The source of a secret: exactly one of `value`, `vault` and `aws`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct SecretSource {
@@ -151,7 +151,8 @@ pub struct CredentialList {
 pub struct CredentialChanged {
     /// The credential.
     pub credential: Credential,
-    /// Repositories that their remotes had refused, and that are fetched again, as far as the caller may find them.
+    /// Number of repositories that are fetched again after their remotes had refused access. Counts
+    /// only those that the caller may find.
     pub retried: usize,
 }
 
@@ -168,10 +169,10 @@ pub struct CredentialTestRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CredentialTested {
-    /// The repository that was asked for.
+    /// URL of the tested repository.
     pub url: String,
     /// Whether its remote gave access.
     pub accepted: bool,
-    /// Why it did not.
+    /// Why access was refused.
     pub error: Option<String>,
 }

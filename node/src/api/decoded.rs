@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use super::search::{Chunk, Position};
 
 impl Chunk {
-    /// The chunk as it would be if the file were in UTF-8 from here on: its offsets count the bytes of
-    /// the text, not those of the file, so that they point into `content`.
+    /// Returns the chunk with offsets that count bytes of the decoded text instead of the file, so
+    /// that they point into `content`.
     pub fn readable(&self) -> Cow<'_, Self> {
         if self.encoding.is_none() {
             return Cow::Borrowed(self);
@@ -22,7 +22,7 @@ impl Chunk {
         Cow::Owned(chunk)
     }
 
-    /// Where a position is in `content`, by its line and column.
+    /// Converts a line and column to an offset in `content`.
     fn place(&self, position: Position) -> usize {
         let Some(line) = position.line.checked_sub(self.start.line) else { return 0 };
         let first = if line == 0 { self.start.column } else { 1 };

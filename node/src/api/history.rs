@@ -40,9 +40,9 @@ impl From<CommitSummary> for Commit {
 pub struct FileHistory {
     /// The commits, the newest first.
     pub commits: Vec<Commit>,
-    /// Continues with older ones; null at the end.
+    /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
-    /// Whether there are older commits that the server does not have, as of a shallow clone.
+    /// Whether the server lacks older commits, as in a shallow clone.
     pub cut_off: bool,
 }
 
@@ -56,7 +56,7 @@ impl From<FileLog> for FileHistory {
     }
 }
 
-/// Lines that stand together and are from one commit.
+/// Consecutive lines from one commit.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BlamedLines {

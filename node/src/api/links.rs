@@ -2,15 +2,15 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 
-/// What stands for itself in a path; slashes stay, all else is escaped.
+/// Characters that are escaped in a path; slashes are kept.
 const PATH: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-/// The same for a value behind the `?`, and for one part of a path.
+/// Characters that are escaped in a parameter value or a single path segment.
 const VALUE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 /// Ends the repository's name: no part of a name begins with a dash.
 pub const SEPARATOR: &str = "/-/";
 
-/// A text as a value behind the `?`, or as one part of a path.
+/// Escapes a parameter value or a single path segment.
 pub fn value(text: impl AsRef<[u8]>) -> String {
     percent_encode(text.as_ref(), VALUE).to_string()
 }
@@ -39,7 +39,7 @@ pub fn api_path(path: &[u8], revision: &str) -> String {
     if revision.is_empty() { path } else { format!("{path}&rev={}", value(revision)) }
 }
 
-/// What the API has about a repository; `what` begins with a slash, or is empty.
+/// Returns the API path of a repository; `what` is empty or begins with a slash.
 pub fn api(name: &str, what: &str) -> String {
     format!("/api/v1/repos/{}{what}", value(name))
 }

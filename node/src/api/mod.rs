@@ -25,7 +25,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Iso8601;
 use time::format_description::well_known::iso8601::{Config, EncodedConfig, TimePrecision};
 
-/// Bytes as JSON can hold them: a text, and the exact bytes in base64 where they are not UTF-8.
+/// Converts bytes for JSON: returns a text, and the exact bytes in base64 if they are not UTF-8.
 pub fn text_of(bytes: Vec<u8>) -> (String, Option<String>) {
     match String::from_utf8(bytes) {
         Ok(text) => (text, None),
@@ -36,19 +36,19 @@ pub fn text_of(bytes: Vec<u8>) -> (String, Option<String>) {
     }
 }
 
-/// The exact bytes of what [`text_of`] wrote.
+/// Reverses [`text_of`].
 pub fn bytes_of(text: &str, base64: Option<&str>) -> Vec<u8> {
     base64
         .and_then(|encoded| STANDARD.decode(encoded).ok())
         .unwrap_or_else(|| text.as_bytes().to_vec())
 }
 
-/// Types with text keys and finite numbers alone, as all types of answers are: writing them as JSON cannot fail.
+/// Serialises an API type. This cannot fail, as these types have only text keys and finite numbers.
 pub fn json(data: &impl serde::Serialize) -> Vec<u8> {
     serde_json::to_vec(data).unwrap_or_default()
 }
 
-/// A cursor of a list: the base64 of the last key of the page before.
+/// Encodes the last key of a page as the cursor of the next page.
 pub fn encode_cursor(key: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(key)
 }
@@ -58,7 +58,6 @@ const MILLISECONDS: EncodedConfig = Config::DEFAULT
     .set_time_precision(TimePrecision::Second { decimal_digits: NonZeroU8::new(3) })
     .encode();
 
-/// A time as the API writes it.
 pub fn time_of(at: OffsetDateTime) -> String {
     // A time before year 0 or after 9999 has no RFC 3339 form; nothing here makes one.
     at.format(&Iso8601::<MILLISECONDS>).unwrap_or_default()

@@ -16,39 +16,37 @@ pub struct ProblemBody {
     /// `urn:aeterna:problem:` and the code.
     #[serde(rename = "type")]
     pub kind: String,
-    /// The status as words.
+    /// Reason phrase of the HTTP status.
     pub title: String,
     /// HTTP status.
     pub status: u16,
     /// What was asked, what failed, what to do.
     pub detail: String,
-    /// A stable word for programs.
+    /// Stable error code, for programs.
     pub code: String,
     /// Id of the request, which its log lines carry.
     #[serde(default)]
     pub request_id: String,
-    /// The bytes of the query that it is about.
+    /// The byte range of the query that the error refers to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<Span>,
-    /// A query that may be what was meant.
+    /// A suggested correction of the query.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rewrite: Option<String>,
-    /// Name of the parameter that it is about.
+    /// Name of the invalid parameter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parameter: Option<String>,
     /// What a search with `requireComplete` would have left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<Skipped>,
-    /// What is not intact in an audit log that was verified.
+    /// The inconsistency that the verification of an audit log found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub broken_audit: Option<BrokenAudit>,
 }
 
-/// An error that a node answered another node with.
+/// An error in a response from one node to another.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Refusal {
-    /// The error.
     pub body: Box<ProblemBody>,
-    /// When to try again.
     pub retry_after_seconds: Option<u64>,
 }

@@ -24,7 +24,7 @@ pub struct AddRequest {
     pub branches: Vec<String>,
 }
 
-/// What to change of a repository; what is missing stays as it is.
+/// Changes of a repository; missing fields stay unchanged.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ChangeRequest {
@@ -51,34 +51,35 @@ pub struct Repository {
     /// `requested`, `pending`, `approved`, `cloning`, `indexing`, `ready`, `error`, `archiving`, `archived`,
     /// `restoring` or `rejected`.
     pub state: String,
-    /// What is being done with it now.
+    /// Progress of the running job.
     pub progress: Option<Progress>,
     /// Indexed branches and tags, the default branch first.
     pub revisions: Vec<Revision>,
     /// Name of the default branch.
     pub default_branch: Option<String>,
-    /// Whether definitions can be searched yet: `pending` or `ready`. Text can be before.
+    /// Whether definitions can be searched yet: `pending` or `ready`. Text becomes searchable
+    /// earlier.
     pub symbols: String,
     /// Whether `author:` and `updated:` find every file yet: `pending` or `ready`.
     pub last_changes: String,
     /// The shard that it belongs to.
     pub shard: u32,
-    /// The parts that it is indexed in, where it is too large for one.
+    /// The parts of a repository that is too large for one shard.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub parts: Vec<Part>,
-    /// Attempts of the current work that failed.
+    /// Number of failed attempts of the current job.
     pub attempts: u32,
     /// Why the last attempt failed.
     pub last_error: Option<String>,
-    /// A stable word for it.
+    /// Stable code of the last error.
     pub last_error_code: Option<String>,
     /// When the next attempt starts.
     pub next_attempt_at: Option<String>,
-    /// How many others are before it in the queue.
+    /// Number of repositories before it in the queue.
     pub queue_position: Option<u32>,
     /// SPDX identifier of its licence, where one was detected.
     pub license: Option<String>,
-    /// Topics that its forge tells, in lower case.
+    /// Topics from its forge, in lower case.
     #[serde(default)]
     pub topics: Vec<String>,
     /// Its description on its forge.
@@ -103,7 +104,7 @@ pub struct Repository {
     /// Its git bundle in cold storage, while it is archived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<Archive>,
-    /// Whether it is never archived for want of use.
+    /// Whether it is exempt from being archived when unused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pinned: bool,
 }
@@ -121,7 +122,7 @@ pub struct Archive {
 }
 
 impl Repository {
-    /// With what the catalog has of its archive.
+    /// Converts a repository together with its archive.
     pub fn kept(repository: repo::Repository, keeping: Option<&repo::catalog::Keeping>) -> Self {
         let stage = keeping.map(|keeping| keeping.stage(repository.state));
         let mut shown = Self::from(repository);
@@ -143,19 +144,19 @@ impl Repository {
 pub struct Part {
     /// The shard.
     pub shard: u32,
-    /// How its own work is, as `state` of a repository.
+    /// State of the part, with the same values as `state` of a repository.
     pub state: String,
 }
 
-/// How far the work is.
+/// Progress of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Progress {
-    /// What is being done.
+    /// The current phase.
     pub phase: Phase,
     /// Units done: objects, revisions or contents.
     pub done: u64,
-    /// Units in all, where known.
+    /// Total number of units, if known.
     pub total: Option<u64>,
     /// Bytes received or read.
     pub bytes: u64,
@@ -163,7 +164,7 @@ pub struct Progress {
     pub percent: Option<f32>,
 }
 
-/// A phase of the work on a repository.
+/// A phase of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
@@ -196,7 +197,7 @@ pub struct RepositoryList {
     pub next_cursor: Option<String>,
 }
 
-/// What happened to a repository, newest first.
+/// Events of a repository, newest first.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct EventList {
     /// The events.
@@ -206,11 +207,11 @@ pub struct EventList {
 /// Something that happened to a repository.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Event {
-    /// When.
+    /// Time of the event.
     pub at: String,
-    /// What, for programs.
+    /// Kind of the event, for programs.
     pub kind: String,
-    /// What, for a person.
+    /// Description of the event, for people.
     pub message: String,
 }
 
@@ -224,7 +225,7 @@ pub struct TransitionList {
 /// A change of a repository's state.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Transition {
-    /// When.
+    /// Time of the change.
     pub at: String,
     /// The state before.
     pub from: String,
@@ -232,7 +233,7 @@ pub struct Transition {
     pub to: String,
     /// Who asked for it; null for the server itself.
     pub principal: Option<String>,
-    /// Why.
+    /// Reason for the change.
     pub reason: String,
 }
 
@@ -259,7 +260,7 @@ pub struct NotIndexedList {
 }
 
 impl NotIndexedList {
-    /// A page of files, of which there may be one more than it has room for.
+    /// Builds a page from a list that may have one file more than the page.
     pub fn of(mut files: Vec<repo::NotIndexed>, limit: usize) -> Self {
         let more = files.len() > limit;
         files.truncate(limit);
@@ -267,7 +268,7 @@ impl NotIndexedList {
         Self { files: files.into_iter().map(NotIndexedFile::from).collect(), next_cursor }
     }
 
-    /// One page of several lists.
+    /// Merges several lists into one page.
     pub fn united(mut self, others: Vec<Self>, limit: usize) -> Self {
         let mut more = self.next_cursor.is_some();
         for other in others {
@@ -298,9 +299,9 @@ pub struct NotIndexedFile {
     /// The path's bytes, only where they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path_base64: Option<String>,
-    /// Why, for programs.
+    /// Reason code, for programs.
     pub reason: String,
-    /// Why, for a person.
+    /// Explanation, for people.
     pub message: String,
     /// Revisions that hold it.
     pub revisions: Vec<String>,
@@ -434,7 +435,6 @@ impl From<repo::Progress> for Progress {
 }
 
 impl Phase {
-    /// The word for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Fetching => "fetching",

@@ -27,7 +27,7 @@ pub struct CreateRequest {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct DecisionRequest {
-    /// Why.
+    /// Reason for the decision.
     #[serde(default)]
     pub comment: String,
 }
@@ -56,13 +56,13 @@ pub struct RepositoryRequest {
     pub decided_at: Option<String>,
     /// Who decided.
     pub decided_by: Option<String>,
-    /// Why.
+    /// Reason for the decision.
     pub comment: Option<String>,
     /// Whether the repository was added, which follows the approval.
     pub added: bool,
     /// Why the repository cannot be added. Another approval tries it again.
     pub error: Option<String>,
-    /// The repository that was added, as far as the caller may find it. Lists leave it out.
+    /// The added repository, if the caller may find it. Missing in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repository: Option<Repository>,
 }

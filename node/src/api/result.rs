@@ -14,12 +14,12 @@ use time::OffsetDateTime;
 use super::search::{ForgePage, SearchResult};
 use super::{json, time_of};
 
-/// Bytes of a result without its chunks, and of a chunk without its content and of a range; about.
+/// Approximate sizes of a result without chunks, a chunk without content, and a range.
 const RESULT_BYTES: usize = 512;
 const CHUNK_BYTES: usize = 128;
 const RANGE_BYTES: usize = 112;
 
-/// Writes a result as [`SearchResult`] is written.
+/// Writes a result as the JSON of a [`SearchResult`].
 pub fn write_result(found: &Match, into: &mut Vec<u8>) {
     into.reserve(
         RESULT_BYTES
@@ -65,13 +65,12 @@ pub fn write_result(found: &Match, into: &mut Vec<u8>) {
     into.push(b'}');
 }
 
-/// What is known of an issue, a pull request, a wiki page or an account, if the result is one.
+/// Returns the metadata if the result is an issue, a pull request, a wiki page or an account.
 fn ticket_of(found: &Match) -> Option<Ticket> {
     let is_one = found.kind != MatchKind::Repository && is_of_documents(&found.repository.tenant);
     is_one.then(|| Ticket::of_path(&found.path)).flatten()
 }
 
-/// Where a file is.
 fn write_place(found: &Match, into: &mut Vec<u8>) {
     field(into, ",\"commit\":", &found.commit);
     field(into, ",\"branches\":", &found.branches);
@@ -86,7 +85,7 @@ fn write_place(found: &Match, into: &mut Vec<u8>) {
     }
 }
 
-/// The same for what is on a forge alone.
+/// Documents that exist only on a forge have no commit or branch, and a made-up path.
 fn write_place_of_ticket(ticket: &Ticket, into: &mut Vec<u8>) {
     let name = match ticket.number {
         Some(number) => number.to_string(),
@@ -119,7 +118,7 @@ impl From<Ticket> for ForgePage {
     }
 }
 
-/// Makes what nodes have found of one repository, each in its parts of it, one result.
+/// Merges the results that several nodes found in their parts of one repository.
 pub fn unite_results(results: &mut Vec<Vec<u8>>) {
     if results.len() < 2 {
         return;
@@ -187,7 +186,7 @@ fn number(into: &mut Vec<u8>, name: &[u8], value: u64) {
     into.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
 }
 
-/// Bytes as a text, and the exact ones in base64 where they are not UTF-8.
+/// Writes bytes as a text, and also in base64 if they are not UTF-8.
 fn text(into: &mut Vec<u8>, name: &str, exact: &str, bytes: &[u8]) {
     match std::str::from_utf8(bytes) {
         Ok(text) => field(into, name, text),
@@ -304,7 +303,6 @@ mod tests {
         }
     }
 
-    /// Read as the type that the API describes and written again, nothing is other than it was.
     #[test]
     fn what_is_written_is_what_is_described() {
         for found in [full(), empty()] {

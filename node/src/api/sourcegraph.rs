@@ -128,7 +128,8 @@ impl From<&Range> for FoundRange {
 }
 
 impl Found {
-    /// A result, with its content in chunks or in lines. `page` is the page of a file.
+    /// Converts a result, with its content in chunks or in lines. `page` is the URL of the file's
+    /// page.
     pub fn new(
         result: SearchResult,
         in_chunks: bool,
@@ -154,7 +155,8 @@ impl Found {
         }
     }
 
-    /// Keeps so many matches at most, and returns how many there are. What has none to keep counts as one.
+    /// Keeps at most `most` matches, and returns their number. A result without matches counts as
+    /// one.
     pub fn shorten(&mut self, most: u64) -> u64 {
         let mut left = usize::try_from(most).unwrap_or(usize::MAX);
         let before = left;
@@ -228,7 +230,7 @@ fn without_end(text: &str) -> &str {
     text.strip_suffix('\r').unwrap_or(text)
 }
 
-/// The lines of a chunk that have matches. A match over several lines is one on each of them.
+/// Returns the lines of a chunk that have matches. A match over several lines is split.
 pub fn lines_of(chunk: &Chunk) -> Vec<FoundLine> {
     let mut found = Vec::new();
     for (number, line) in (chunk.start.line..).zip(chunk.content.split_inclusive('\n')) {
@@ -264,7 +266,7 @@ pub fn lines_of(chunk: &Chunk) -> Vec<FoundLine> {
     found
 }
 
-/// How far a search is, or how it ended.
+/// The progress or outcome of a search.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Progress {
@@ -293,21 +295,20 @@ pub struct LeftOut {
     pub severity: &'static str,
 }
 
-/// Advice on the query, or why it was not searched for.
+/// Advice on the query, or the reason why it was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Alert {
-    /// What it is about.
+    /// Short summary.
     pub title: String,
-    /// The whole of it.
+    /// Full explanation.
     pub description: String,
-    /// Always empty: what is proposed here is in another language.
+    /// Always empty, as this server's rewrites are in another query language.
     #[schema(value_type = Vec<String>)]
     pub proposed_queries: [(); 0],
 }
 
 impl Alert {
-    /// An alert.
     pub fn new(title: impl Into<String>, description: impl Into<String>) -> Self {
         Self { title: title.into(), description: description.into(), proposed_queries: [] }
     }
@@ -329,7 +330,8 @@ pub struct Filter {
     pub kind: &'static str,
 }
 
-/// A result as GraphQL's type `FileMatch` or `Repository`, with what `src search` asks for.
+/// Converts a result to GraphQL's `FileMatch` or `Repository`, with the fields that `src search`
+/// selects.
 pub fn in_graphql(result: &SearchResult, page: &str, content: Option<&str>) -> Value {
     let repository = json!({"name": result.repository, "url": repository_page(page)});
     if result.kind == ResultType::Repository {

@@ -44,13 +44,14 @@ pub struct ZoektError {
     pub error: String,
 }
 
-/// Files and statistics. Of these, what has nothing like it here is 0.
+/// Files and statistics. Statistics without an equivalent here are 0.
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektResult {
     content_bytes_loaded: u64,
     index_bytes_loaded: u64,
-    /// Parts of the index that did not answer, or not with all that they should have: the answer is not complete.
+    /// Number of parts of the index that failed to answer in full. If it is not 0, the answer is
+    /// incomplete.
     crashes: u64,
     duration: u64,
     file_count: u64,
@@ -75,12 +76,12 @@ pub struct ZoektResult {
     /// Templates for the pages of files on their forges, by repository.
     #[serde(rename = "RepoURLs")]
     repo_urls: BTreeMap<String, String>,
-    /// Templates for what stands behind them to name a line.
+    /// Templates for the URL fragments that name a line.
     line_fragments: BTreeMap<String, String>,
-    /// Not of Zoekt: what was left out and why.
+    /// An extension to Zoekt's format: what was left out and why.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     skipped: Vec<Skipped>,
-    /// Not of Zoekt: advice on the query.
+    /// An extension to Zoekt's format: advice on the query.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     alerts: Vec<Alert>,
 }
@@ -195,7 +196,7 @@ impl Serialize for Base64 {
 }
 
 impl ZoektReply {
-    /// An answer in Zoekt's shape, with the files that `returned` made last.
+    /// Builds a reply with the latest files of `returned`.
     pub fn new(
         response: engine::SearchResponse,
         files: Vec<ZoektFile>,
@@ -244,7 +245,7 @@ impl ZoektReply {
         Self { result }
     }
 
-    /// With links to the files on their forges, by what each repository is fetched from.
+    /// Adds templates for links to forges, derived from the remote URLs.
     pub fn with_urls(mut self, urls: &BTreeMap<String, String>) -> Self {
         for (name, url) in urls {
             let Templates { file, line, .. } = templates(url);
@@ -280,7 +281,7 @@ impl ZoektFile {
         in_lines.chain(in_chunks).sum()
     }
 
-    /// Keeps so many matches at most, and returns how many there are.
+    /// Keeps at most `most` matches, and returns their number.
     fn shorten(&mut self, most: usize) -> usize {
         let mut left = most;
         self.line_matches.retain_mut(|line| {

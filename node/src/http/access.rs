@@ -26,19 +26,18 @@ use super::problem::Problem;
 use crate::access::{Access, SignInFailure, attributes_of};
 use crate::telemetry::request::current;
 
-/// Who may use a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Admits {
-    /// Whoever reaches the server.
+    /// Needs no sign-in.
     Everyone,
-    /// Whoever has signed in; the answer holds what the caller may see.
+    /// Needs a sign-in. The response contains only what the caller may see.
     Callers,
-    /// Who may perform the action: on the repository or request that the path names, for which the handler asks, or
-    /// else on the tenant or the cluster.
+    /// Needs permission for the action. If the path names a repository or request, the handler
+    /// checks it; otherwise it is checked on the tenant or the cluster.
     For(Action),
 }
 
-/// What each route does. One that is not listed is refused.
+/// The permission that each route needs. Routes that are not listed are refused.
 const ROUTES: &[(&str, &str, Admits)] = &[
     ("GET", "/livez", Admits::Everyone),
     ("GET", "/readyz", Admits::Everyone),
@@ -136,20 +135,19 @@ fn admits(method: &Method, route: &str) -> Option<Admits> {
     found.map(|(.., admits)| *admits)
 }
 
-/// The caller of a page, who has signed in: what the page asks the API for is asked for by that caller.
+/// The signed-in visitor of a web page, on whose behalf the page calls the API.
 #[derive(Clone, Debug)]
 pub struct SignedIn(pub Arc<Caller>);
 
-/// The caller of a request, for its handler.
+/// Extracts the caller of a request.
 #[derive(Clone, Debug)]
 pub struct By {
-    /// Who calls.
     pub caller: Arc<Caller>,
-    /// What the route does, where that is one action.
+    /// The route's action, if it has exactly one.
     action: Option<Action>,
-    /// What it does to its object.
+    /// The operation's name in the audit log.
     operation: &'static str,
-    /// Whether the decision is in the audit log, or need not be.
+    /// Whether the decision is already in the audit log, or needs no record.
     is_recorded: Arc<AtomicBool>,
 }
 
@@ -163,8 +161,8 @@ impl<S: Send + Sync> FromRequestParts<S> for By {
 }
 
 impl By {
-    /// The repository with this id, name or URL, if the caller may do with it what the route does. One that the caller
-    /// may not find is not there.
+    /// Finds a repository by id, name or URL, and checks the route's action on it. A repository
+    /// that the caller may not find is reported as missing.
     pub async fn repository(&self, state: &AppState, what: &str) -> Result<Repository, Problem> {
         let repository = state.manager.for_caller(&self.caller).resolve(what).await?;
         let action = self.action.ok_or_else(Problem::internal)?;
@@ -176,7 +174,7 @@ impl By {
         Ok(repository)
     }
 
-    /// Refuses what the caller may not do, and records the decision.
+    /// Checks an action, and records the decision.
     pub async fn check(
         &self,
         access: &Access,
@@ -192,7 +190,7 @@ impl By {
         if is_allowed { Ok(()) } else { Err(forbidden(action)) }
     }
 
-    /// Records a decision that was made otherwise.
+    /// Records a decision that the handler made itself.
     pub async fn record(
         &self,
         access: &Access,
@@ -206,12 +204,10 @@ impl By {
     }
 }
 
-/// A repository as policies see it.
 pub fn resource_of(repository: &Repository) -> Resource<'_> {
     Resource::Repository(attributes_of(repository))
 }
 
-/// A repository as the audit log names it.
 pub fn object_of(repository: &Repository) -> Object {
     Object {
         name: repository.name.clone(),
@@ -220,7 +216,7 @@ pub fn object_of(repository: &Repository) -> Object {
     }
 }
 
-/// Signs the caller in, and refuses what it may not do.
+/// Signs the caller in, and checks the route's permission.
 pub async fn admit(
     State(state): State<Arc<AppState>>,
     mut request: Request,
@@ -293,13 +289,12 @@ pub async fn admit(
     counted(next.run(request).await, in_progress)
 }
 
-/// The caller that the token of a request belongs to.
 pub async fn sign_in(access: &Access, headers: &HeaderMap) -> Result<Arc<Caller>, SignInFailure> {
     access.sign_in(token_of(headers).as_deref(), current().request).await
 }
 
-/// The token of a request. Sourcegraph's clients write `token` for `Bearer`, and those that know only a user and a password
-/// have it as one of both.
+/// Returns the token of a request. Sourcegraph's clients write `token` for `Bearer`; clients with
+/// only basic authentication send it as the user or the password.
 fn token_of(headers: &HeaderMap) -> Option<Cow<'_, str>> {
     let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
     let (scheme, token) = value.split_once(' ')?;
@@ -324,7 +319,6 @@ fn not_allowed(route: &str) -> Response {
     (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, allowed)]).into_response()
 }
 
-/// The problem of a caller that no policy allows an action.
 pub fn forbidden(action: Action) -> Problem {
     let instead = match action {
         Action::AddRepository => "request the repository with `aeterna request create`",
@@ -337,7 +331,6 @@ pub fn forbidden(action: Action) -> Problem {
     Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail)
 }
 
-/// The answer to who has not signed in.
 pub fn refused(failure: &SignInFailure) -> Response {
     if let SignInFailure::Unavailable = failure {
         return Problem::unavailable("sign-in-unavailable", failure.to_string()).into_response();
@@ -346,7 +339,7 @@ pub fn refused(failure: &SignInFailure) -> Response {
     ([(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))], problem).into_response()
 }
 
-/// Methods and paths of all routes that are listed, for a test.
+/// Returns the methods and paths of all listed routes.
 #[cfg(test)]
 pub fn listed() -> Vec<(String, String)> {
     ROUTES.iter().map(|(method, path, _)| ((*method).to_owned(), (*path).to_owned())).collect()

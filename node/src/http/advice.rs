@@ -13,13 +13,13 @@ use super::answer::Collected;
 use super::search::of_one_kind;
 use crate::api::search::{Alert, Corrected, SearchAnswer, SearchResult, Span};
 
-/// Time for all of it.
+/// Time limit for all searches that advice needs.
 const LONGEST: Duration = Duration::from_secs(3);
-/// Qualifiers that are looked at.
+/// Maximum number of qualifiers that are checked.
 const MOST_CONDITIONS: usize = 8;
-/// Repositories that the nearest name is looked for among.
+/// Maximum number of repositories among which the nearest name is chosen.
 const MOST_NAMES: usize = 10_000;
-/// Names that are less alike (Jaro-Winkler, 0 to 1) are no help.
+/// Minimum similarity of a suggested name (Jaro-Winkler, 0 to 1).
 const ALIKE: f64 = 0.8;
 
 /// Adds advice to an answer without results.
@@ -43,7 +43,6 @@ pub fn advise(
     }
 }
 
-/// Further searches of a request that found nothing.
 struct Further<'a> {
     state: &'a Arc<AppState>,
     caller: &'a Caller,
@@ -52,7 +51,7 @@ struct Further<'a> {
 }
 
 impl Further<'_> {
-    /// Searches for something else; `None` when there is no time for it.
+    /// Runs another query. Returns `None` if it fails or no time is left.
     fn search(
         &self,
         query: &str,
@@ -80,7 +79,7 @@ impl Further<'_> {
         Some((found.take(), response))
     }
 
-    /// Gives the results of the query as it would be written here.
+    /// Adds the results of the first corrected query that has any.
     fn correct(&self, answer: &mut SearchAnswer) {
         let Meant { alerts, queries } = meant(&self.request.query);
         let alerts = alerts.into_iter().map(aeterna_index::search::Alert::from);
@@ -102,7 +101,7 @@ impl Further<'_> {
         }
     }
 
-    /// Names the qualifiers that match nothing, whatever else the query says.
+    /// Adds an alert for each qualifier that matches nothing on its own.
     fn explain(&self, answer: &mut SearchAnswer) {
         for condition in conditions(&self.request.query).into_iter().take(MOST_CONDITIONS) {
             let written = &self.request.query[condition.position.clone()];
@@ -171,7 +170,7 @@ impl Further<'_> {
         })
     }
 
-    /// Names of what the caller may see.
+    /// Returns names taken from the repositories that the caller may find.
     fn repositories(&self, names: impl Fn(SearchResult) -> Vec<String>) -> Vec<String> {
         let found = self.search("type:repo", MOST_NAMES, false);
         let results = found.map(|(results, _)| results).unwrap_or_default();
@@ -182,21 +181,21 @@ impl Further<'_> {
     }
 }
 
-/// `repo:a/b` of `repo:a/b@main`.
+/// Turns `repo:a/b@main` into `repo:a/b`.
 fn without_revision(written: &str) -> &str {
     let is_plain = !written.contains('"') && !written.contains(":/");
     written.split_once('@').filter(|_| is_plain).map_or(written, |(name, _)| name)
 }
 
-/// Whether nothing that could match was left out.
+/// Returns whether nothing that could match was left out.
 fn is_certain(response: &SearchResponse) -> bool {
     let is_no_loss =
         |reason| matches!(reason, SkipReason::FileNotIndexed | SkipReason::RevisionNotIndexed);
     response.archived.is_empty() && response.skipped.iter().all(|one| is_no_loss(one.reason))
 }
 
-/// The repository that was most likely meant: of the same name below another owner, of a name that has the typed one
-/// in it, or one that is written much alike.
+/// Returns the repository that was most likely meant. Prefers the same name under another owner,
+/// then a name that contains the typed one, then a similar one.
 pub fn nearest_repository<'a>(typed: &str, names: &'a [String]) -> Option<&'a str> {
     let last = |name: &str| name.rsplit('/').next().unwrap_or_default().to_lowercase();
     let typed = typed.trim_matches(|c: char| !c.is_alphanumeric());

@@ -16,7 +16,7 @@ use super::problem::Problem;
 use crate::api::access::{PolicyDocument, PolicyText};
 use crate::api::problem::ProblemBody;
 
-/// The document that a path names. OPAL writes a space as `+`, and a plus as `%2B`.
+/// Returns the document name in a path. OPAL writes a space as `+`, and a plus as `%2B`.
 fn id_of(uri: &Uri) -> String {
     let segment = uri.path().rsplit('/').next().unwrap_or_default();
     let field = format!("id={}", segment.replace('&', "%26"));
@@ -26,7 +26,7 @@ fn id_of(uri: &Uri) -> String {
         .unwrap_or_default()
 }
 
-/// Answers that the server is there.
+/// Checks that the server runs.
 #[utoipa::path(get, path = "/v1/", tag = "cedar-agent", operation_id = "cedar_agent_alive", responses(
     (status = 204),
 ))]
@@ -46,8 +46,8 @@ pub async fn list(
     Ok(Json(documents.map(|(id, content)| PolicyDocument { id, content }).collect()))
 }
 
-/// Stores a policy document, if the policies are valid with it. They are in force when no further document has come
-/// for two seconds.
+/// Stores a policy document if the policies remain valid. Changes take effect once no further
+/// document has arrived for two seconds.
 #[utoipa::path(put, path = "/v1/policies/{id}", tag = "cedar-agent", operation_id = "cedar_agent_store", request_body = PolicyText,
     params(("id" = String, Path, description = "Its name, such as the path of a file")), responses(
     (status = 200, body = PolicyDocument),
@@ -81,7 +81,8 @@ pub async fn remove(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Takes an empty list of entities. Others are refused: callers have the roles and groups of their sign-in.
+/// Accepts only an empty list of entities, because callers get their roles and groups from their
+/// sign-in.
 #[utoipa::path(put, path = "/v1/data", tag = "cedar-agent", operation_id = "cedar_agent_data", request_body = Value, responses(
     (status = 204),
     (status = 400, description = "There are entities in it", body = ProblemBody, content_type = "application/problem+json"),

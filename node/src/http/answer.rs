@@ -10,13 +10,13 @@ use crate::api::json;
 use crate::api::result::write_result;
 use crate::api::search::{SearchAnswer, SearchResult};
 
-/// How an answer without results begins.
+/// The start of every serialised [`SearchAnswer`].
 const START: &[u8] = b"{\"results\":[";
 
-/// About what stands after the results.
+/// Estimated size of the fields after the results.
 const END_BYTES: usize = 1_024;
 
-/// Writes an answer as [`SearchAnswer`] would be written.
+/// Streams the JSON of a [`SearchAnswer`].
 pub struct Answer(Mutex<Parts>);
 
 struct Parts {
@@ -25,12 +25,11 @@ struct Parts {
 }
 
 impl Answer {
-    /// With nothing written yet.
     pub fn new(writer: Writer) -> Self {
         Self(Mutex::new(Parts { writer, results: 0 }))
     }
 
-    /// Writes what stands after the results.
+    /// Writes the fields after the results.
     pub fn end(self, rest: SearchAnswer) {
         debug_assert!(rest.results.is_empty());
         let rest = json(&rest);
@@ -63,12 +62,11 @@ impl Output for Answer {
     }
 }
 
-/// Keeps results, for an answer of another shape.
+/// Collects results in memory.
 #[derive(Debug, Default)]
 pub struct Collected(Mutex<Vec<SearchResult>>);
 
 impl Collected {
-    /// What was found.
     pub fn take(self) -> Vec<SearchResult> {
         self.0.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
@@ -86,7 +84,7 @@ impl Output for Collected {
     }
 }
 
-/// The results that [`write_result`] wrote.
+/// Parses results that [`write_result`] wrote.
 pub fn read_results(ranked: &[Ranked]) -> impl Iterator<Item = SearchResult> {
     let written = ranked.iter().flat_map(|one| &one.results);
     written.filter_map(|written| match serde_json::from_slice(written) {

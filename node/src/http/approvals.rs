@@ -11,18 +11,17 @@ use aeterna_repo::{ManagerError, NewUrl, RepoManager, Repository};
 use super::AppState;
 use crate::cluster::{Cluster, id_here};
 
-/// How often a node looks for approvals that were interrupted.
+/// Interval at which a node checks for interrupted approvals.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
-/// Approvals that it finishes at a time.
+/// Maximum number of approvals that one check finishes.
 const MAX_AT_ONCE: u32 = 100;
-/// How far the clocks of two nodes may differ.
+/// Maximum difference between the clocks of two nodes.
 const MAX_SKEW: Duration = Duration::from_secs(10);
 
-/// Adds the repository of an approved request to this node. `id` is its identity if it is new to the tenant. One that
-/// has the URL already fulfils the request only if `may_find` says so.
+/// Adds the repository of an approved request on this node; a new one gets `id`. An existing
+/// repository with the same URL fulfils the request only if `may_find` allows it.
 ///
-/// # Errors
-/// When it cannot be added. If trying again cannot help, the request keeps why.
+/// Permanent errors are stored in the request.
 pub async fn add(
     manager: &RepoManager,
     caller: &Caller,
@@ -50,8 +49,8 @@ pub async fn add(
     }
 }
 
-/// Why a request cannot be fulfilled. Everyone who may approve requests can read it, so it tells nothing of the
-/// repository in the way.
+/// Explains why a request cannot be fulfilled. All approvers can read this, so it must not reveal
+/// the conflicting repository.
 fn reason(error: &ManagerError, request: &RepositoryRequest) -> String {
     match error {
         ManagerError::NameTaken { name, .. } => {
@@ -67,14 +66,14 @@ fn reason(error: &ManagerError, request: &RepositoryRequest) -> String {
     }
 }
 
-/// Whether an approval that was interrupted may have added a repository: nobody knows any more what its approver may
-/// find.
+/// Returns whether the interrupted approval may have added this repository. The approver's
+/// permissions are no longer known.
 fn may_be_of(request: &RepositoryRequest, repository: &Repository) -> bool {
     request.decided_at.is_some_and(|decided_at| repository.created_at + MAX_SKEW >= decided_at)
 }
 
-/// Finishes approvals that were interrupted, until the node stops. Every node does: a URL that two of them add
-/// is added once.
+/// Finishes interrupted approvals until the node stops. All nodes do this, which is safe because
+/// adding a URL is idempotent.
 pub async fn follow(state: Arc<AppState>) {
     let mut told = String::new();
     loop {
@@ -95,7 +94,7 @@ pub async fn follow(state: Arc<AppState>) {
     }
 }
 
-/// Adds the repositories of approved requests that have none. One that fails keeps no other waiting.
+/// Adds the missing repositories of approved requests. A failure does not block the others.
 async fn finish(manager: &RepoManager, cluster: Option<&Cluster>) -> Result<(), ManagerError> {
     let mut outcome = Ok(());
     for request in manager.catalog().unfulfilled_requests(MAX_AT_ONCE).await? {
@@ -144,7 +143,7 @@ mod tests {
         id
     }
 
-    /// As much of a git folder as an addition looks at.
+    /// Creates the smallest folder that passes as a git repository.
     fn git_folder(parent: &Path) -> PathBuf {
         let folder = parent.canonicalize().unwrap().join("owner/name");
         std::fs::create_dir_all(folder.join("objects")).unwrap();

@@ -19,14 +19,13 @@ use crate::api::problem::ProblemBody;
 use crate::api::repos::{Repository, Transition, TransitionList};
 use crate::api::usage::{DayUsage, RepositoryUsage, Usage};
 
-/// Days that usage is shown of if nothing is said.
+/// Default number of days in a usage report.
 const DAYS: i64 = 30;
-/// Days that usage is kept.
+/// Days for which usage is kept.
 const MAX_DAYS: i64 = 400;
-/// Repositories that usage lists.
+/// Maximum number of repositories in a usage report.
 const LISTED: u32 = 1000;
 
-/// Repositories as the API shows them.
 pub async fn shown(
     state: &AppState,
     caller: &Caller,
@@ -40,7 +39,6 @@ pub async fn shown(
     Ok(shown.collect())
 }
 
-/// One repository as the API shows it.
 pub async fn shown_one(
     state: &AppState,
     caller: &Caller,
@@ -70,7 +68,7 @@ pub async fn archive(
     queued(&state, &by.caller, repository.id).await
 }
 
-/// Restores an archived repository, or keeps one from being archived that is about to be.
+/// Restores an archived repository, or cancels its pending archival.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/restore", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, description = "It is being restored", body = Repository),
@@ -89,7 +87,7 @@ pub async fn restore(
     queued(&state, &by.caller, repository.id).await
 }
 
-/// Keeps a repository from being archived for want of use.
+/// Exempts a repository from being archived when it is unused.
 #[utoipa::path(put, path = "/api/v1/repos/{id}/pin", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 200, body = Repository),
@@ -104,7 +102,7 @@ pub async fn pin(
     set_pinned(&state, &by, &id, true).await
 }
 
-/// Allows a pinned repository to be archived again for want of use.
+/// Allows a pinned repository to be archived when it is unused.
 #[utoipa::path(delete, path = "/api/v1/repos/{id}/pin", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 200, body = Repository),
@@ -130,7 +128,7 @@ async fn set_pinned(
     shown_one(state, &by.caller, repository).await
 }
 
-/// Lists the changes of a repository's state, newest first: who asked for each, and why.
+/// Lists the state changes of a repository, newest first, with their principals and reasons.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/transitions", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), EventParameters), responses(
     (status = 200, body = TransitionList),
@@ -148,19 +146,18 @@ pub async fn transitions(
     Ok(Json(TransitionList { transitions: all.into_iter().map(Transition::from).collect() }))
 }
 
-/// Which usage.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct UsageParameters {
-    /// How many days, today included, 1 to 400; default 30.
+    /// Number of days, today included, 1 to 400; default 30.
     #[param(minimum = 1, maximum = 400)]
     days: Option<i64>,
-    /// Only of this repository: its id, name or URL.
+    /// Restricts the report to the repository with this id, name or URL.
     repository: Option<String>,
 }
 
-/// Shows how often the tenant's repositories were searched and read, of those that the caller may find.
+/// Shows how often the repositories that the caller may find were searched and read.
 #[utoipa::path(get, path = "/api/v1/usage", tag = "repositories", params(UsageParameters), responses(
     (status = 200, body = Usage),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),

@@ -16,20 +16,19 @@ use super::repos::{NoParameters, limit_of};
 use crate::api::access::{AuditEntry, AuditList, AuditVerified};
 use crate::api::problem::ProblemBody;
 
-/// Which records.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct AuditParameters {
-    /// `nextCursor` of the page before, or the number of the last record that is known already.
+    /// `nextCursor` of the previous page, or the number of the last known record.
     cursor: Option<u64>,
-    /// Records of a page, 1 to 1000; default 100.
+    /// Records per page, 1 to 1000; default 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<i64>,
 }
 
-/// Lists the audit log of the caller's tenant, the oldest record first: each change, and each refusal. A record that was
-/// changed so that it cannot be read is there with its number.
+/// Lists the changes and refusals in the audit log of the caller's tenant, oldest first. An
+/// unreadable record is listed with its number.
 #[utoipa::path(get, path = "/api/v1/audit", tag = "access", operation_id = "list_audit", params(AuditParameters), responses(
     (status = 200, body = AuditList),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),

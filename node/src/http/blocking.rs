@@ -4,10 +4,7 @@ use tokio::task::spawn_blocking;
 
 use super::problem::Problem;
 
-/// Does work on a thread of its own.
-///
-/// # Errors
-/// 500 when it panics.
+/// Runs work on a blocking thread. A panic becomes a 500.
 pub async fn run<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Problem> {

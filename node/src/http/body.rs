@@ -16,15 +16,13 @@ use super::problem::Problem;
 use super::search::Started;
 use crate::places::Place;
 
-/// Bytes of the blocks that a body is sent in.
+/// Size of the blocks of a streamed body.
 const BLOCK_BYTES: usize = 256 << 10;
-/// Bytes that an answer has before it is sent in blocks; a smaller one goes in one piece, with its
-/// length.
+/// Responses below this size are sent in one piece, with a `Content-Length`.
 const WHOLE_BYTES: usize = 1 << 20;
-/// Parts that wait for the client.
+/// Capacity of the channel.
 const PARTS_AHEAD: usize = 4;
 
-/// Where a thread puts the parts of an answer.
 pub struct Sender<T> {
     parts: mpsc::Sender<T>,
     runtime: Handle,
@@ -32,26 +30,23 @@ pub struct Sender<T> {
     place: Option<Place>,
 }
 
-/// Where the parts come out.
 pub struct Receiver<T>(mpsc::Receiver<T>);
 
-/// The two ends of an answer. A client has `patience` to take a part.
+/// Creates the channel of a response. The client must accept each part within `patience`.
 ///
-/// # Panics
-/// Outside of a runtime.
+/// Panics outside of a runtime.
 pub fn channel<T>(patience: Duration) -> (Sender<T>, Receiver<T>) {
     let (parts, receiver) = mpsc::channel(PARTS_AHEAD);
     (Sender { parts, runtime: Handle::current(), patience, place: None }, Receiver(receiver))
 }
 
 impl<T> Sender<T> {
-    /// Lets other searches run while the client is slow; `places` are those of searches that may.
+    /// Gives the search's slot to another search while the client is slow.
     pub fn sharing(self, places: &Arc<Semaphore>) -> Self {
         Self { place: Some(Place::new(places)), ..self }
     }
 
-    /// Sends a part: it waits for the client, and is for threads that may. `Break` when the client
-    /// is gone or too slow.
+    /// Blocks until the part is queued. Returns `Break` if the client has gone or is too slow.
     pub fn send(&self, part: T) -> ControlFlow<()> {
         let send = async { tokio::time::timeout(self.patience, self.parts.send(part)).await };
         let sent = match &self.place {
@@ -68,7 +63,6 @@ impl<T> Sender<T> {
         }
     }
 
-    /// Sends a part if there is room for it.
     pub fn try_send(&self, part: T) {
         // If the channel is full, the part is dropped. Callers send only parts that are
         // dispensable.
@@ -77,8 +71,8 @@ impl<T> Sender<T> {
 }
 
 impl<T> Receiver<T> {
-    /// The parts as they come, those that came already first. Where the search fails, the stream ends
-    /// with an error, which breaks the answer off.
+    /// Yields the parts in `ready`, then those from the channel. If the search fails, the stream
+    /// ends with an error, which aborts the response.
     fn stream(
         self,
         ready: impl Iterator<Item = T>,
@@ -100,7 +94,7 @@ impl<T> Receiver<T> {
         })
     }
 
-    /// The parts that `search` sends. An error before the first is the answer.
+    /// Returns the parts that `search` sends, or its error if it fails before the first part.
     pub async fn parts(
         mut self,
         search: Started<()>,
@@ -116,27 +110,26 @@ impl<T> Receiver<T> {
     }
 }
 
-/// Puts the bytes of a body together in blocks.
+/// Buffers a body and sends it in blocks.
 pub struct Writer {
     sender: Sender<Bytes>,
     block: Vec<u8>,
-    /// Bytes from which it is sent.
+    /// Size at which the block is sent.
     limit: usize,
     expected: usize,
 }
 
 impl Writer {
-    /// With nothing written yet.
     pub fn new(sender: Sender<Bytes>) -> Self {
         Self { sender, block: Vec::new(), limit: WHOLE_BYTES, expected: 0 }
     }
 
-    /// Says that about so many bytes follow.
+    /// Announces the approximate number of bytes that follow.
     pub fn expect(&mut self, bytes: usize) {
         self.expected = bytes;
     }
 
-    /// Adds bytes, and sends what is a block, as [`Sender::send`] does.
+    /// Appends bytes. Blocks like [`Sender::send`] when the block is full.
     pub fn write(&mut self, bytes: &[u8]) -> ControlFlow<()> {
         if self.block.capacity() == 0 {
             self.block.reserve(self.expected.clamp(bytes.len(), self.limit + bytes.len()));
@@ -145,7 +138,6 @@ impl Writer {
         if self.block.len() < self.limit { ControlFlow::Continue(()) } else { self.flush() }
     }
 
-    /// Sends what is left.
     pub fn flush(&mut self) -> ControlFlow<()> {
         self.limit = BLOCK_BYTES;
         self.sender.send(Bytes::from(std::mem::take(&mut self.block)))
@@ -153,7 +145,7 @@ impl Writer {
 }
 
 impl Receiver<Bytes> {
-    /// The response with the JSON that `search` writes.
+    /// Returns a response with the JSON that `search` writes.
     pub async fn response(mut self, search: Started<()>) -> Result<Response, Problem> {
         let (first, second) = (self.0.recv().await, self.0.recv().await);
         let json = [(header::CONTENT_TYPE, "application/json")];

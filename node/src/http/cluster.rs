@@ -20,19 +20,19 @@ use crate::api::problem::ProblemBody;
 use crate::cluster::Cluster;
 use crate::cluster::recover::RecoverRefusal;
 
-/// Time for the answer of a node that then ends.
+/// Time for sending the response before the node stops.
 const LAST_WORDS: Duration = Duration::from_millis(500);
 
-/// What to rebalance.
+/// Options of a rebalancing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RebalanceRequest {
-    /// Only tell what would move.
+    /// Only report the planned moves.
     #[serde(default)]
     pub dry_run: bool,
 }
 
-/// Where a shard is to go.
+/// The target of a shard move.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct MoveRequest {
@@ -40,20 +40,19 @@ pub struct MoveRequest {
     pub to: String,
 }
 
-/// Where a shard is to stay.
+/// The node to pin a shard to.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct PinRequest {
-    /// Name of the node; null where it need not stay.
+    /// Name of the node; null removes the pin.
     pub to: Option<String>,
 }
 
-/// Nothing: an object without members.
+/// An empty object.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NoMembers {}
 
-/// The node's part of a cluster.
 fn cluster_of(state: &AppState) -> Result<&Arc<Cluster>, Problem> {
     state.cluster.as_ref().ok_or_else(|| {
         Problem::new(
@@ -64,7 +63,7 @@ fn cluster_of(state: &AppState) -> Result<&Arc<Cluster>, Problem> {
     })
 }
 
-/// Shows how the cluster is, as this node sees it: it waits for no other node.
+/// Shows the cluster status as this node sees it, without waiting for other nodes.
 #[utoipa::path(get, path = "/api/v1/cluster", tag = "cluster", responses(
     (status = 200, body = ClusterStatus),
     (status = 404, description = "The node is alone", body = ProblemBody, content_type = "application/problem+json"),
@@ -89,7 +88,7 @@ pub async fn nodes(
     Ok(Json(NodeList { nodes: cluster_of(&state)?.nodes() }))
 }
 
-/// Lists the shards, who owns them, and how they are.
+/// Lists the shards with their owners and states.
 #[utoipa::path(get, path = "/api/v1/cluster/shards", tag = "cluster", responses(
     (status = 200, body = ShardList),
     (status = 404, description = "The node is alone", body = ProblemBody, content_type = "application/problem+json"),
@@ -115,8 +114,8 @@ pub async fn shard(
     Ok(Json(cluster_of(&state)?.shard(shard)?))
 }
 
-/// Moves a shard to another node: it is copied, then changes its owner. To the node that has it, a move that is under
-/// way is given up.
+/// Moves a shard to another node: copies it, then changes its owner. Naming the current owner
+/// cancels a move in progress.
 #[utoipa::path(post, path = "/api/v1/cluster/shards/{shard}/move", tag = "cluster",
     params(("shard" = u32, Path, description = "Its number")), request_body = MoveRequest, responses(
     (status = 202, description = "It is on its way, or stays where it is", body = Shard),
@@ -133,7 +132,7 @@ pub async fn move_shard(
     Ok((StatusCode::ACCEPTED, Json(moved)))
 }
 
-/// Keeps a shard on a node, whatever its size, or no longer.
+/// Pins a shard to a node regardless of its size, or removes the pin.
 #[utoipa::path(post, path = "/api/v1/cluster/shards/{shard}/pin", tag = "cluster",
     params(("shard" = u32, Path, description = "Its number")), request_body = PinRequest, responses(
     (status = 200, body = Shard),
@@ -149,7 +148,7 @@ pub async fn pin_shard(
     Ok(Json(cluster_of(&state)?.pin_shard(shard, request.to.as_deref()).await?))
 }
 
-/// Moves shards from nodes that hold too much to those that hold little, as few bytes as will do.
+/// Moves shards from overloaded to underloaded nodes, transferring as few bytes as possible.
 #[utoipa::path(post, path = "/api/v1/cluster/rebalance", tag = "cluster", request_body = RebalanceRequest, responses(
     (status = 200, body = Rebalance),
     (status = 404, description = "The node is alone", body = ProblemBody, content_type = "application/problem+json"),
@@ -163,7 +162,7 @@ pub async fn rebalance(
     Ok(Json(cluster_of(&state)?.rebalance(request.dry_run).await?))
 }
 
-/// Lets a node hand its shards over to the others.
+/// Drains a node: moves its shards to the other nodes.
 #[utoipa::path(post, path = "/api/v1/cluster/nodes/{name}/drain", tag = "cluster",
     params(("name" = String, Path, description = "Its name")), request_body = NoMembers, responses(
     (status = 202, description = "It hands over", body = NodeList),
@@ -181,7 +180,7 @@ pub async fn drain(
     Ok((StatusCode::ACCEPTED, Json(NodeList { nodes: cluster.nodes() })))
 }
 
-/// Takes a drained node back: it gets its share of the shards.
+/// Ends the draining of a node, so that it gets shards again.
 #[utoipa::path(delete, path = "/api/v1/cluster/nodes/{name}/drain", tag = "cluster",
     params(("name" = String, Path, description = "Its name")), responses(
     (status = 200, description = "It gets shards again", body = NodeList),
@@ -198,8 +197,8 @@ pub async fn undrain(
     Ok(Json(NodeList { nodes: cluster.nodes() }))
 }
 
-/// Has this node recover the Raft group after most voters were lost for ever: it restarts, and is the only voter until
-/// others join it.
+/// Recovers the Raft group after most voters were lost permanently. This node restarts, and is the
+/// only voter until others join.
 #[utoipa::path(post, path = "/api/v1/cluster/recover", tag = "cluster", request_body = RecoverRequest, responses(
     (status = 202, description = "The node restarts, and recovers the group before it joins", body = RecoverPlan),
     (status = 404, description = "The node is alone", body = ProblemBody, content_type = "application/problem+json"),
@@ -230,7 +229,7 @@ pub async fn recover(
     Ok((StatusCode::ACCEPTED, Json(plan)))
 }
 
-/// Forgets a node that owns nothing.
+/// Removes a node that owns no shards.
 #[utoipa::path(delete, path = "/api/v1/cluster/nodes/{name}", tag = "cluster", operation_id = "remove_node",
     params(("name" = String, Path, description = "Its name")), responses(
     (status = 204, description = "It is forgotten"),

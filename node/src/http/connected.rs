@@ -12,21 +12,19 @@ use super::problem::Problem;
 use super::restricted::finds_everything;
 use crate::api::connections::RepositoryError;
 
-/// Repositories with errors that are named.
+/// Maximum number of errors that are listed.
 const MAX_ERRORS: u32 = 100;
 
-/// The repositories of a connection as a caller may know them.
+/// The repositories of a connection, restricted to those that a caller may find.
 pub struct Connected(Source);
 
 enum Source {
-    /// All of them.
+    /// The caller may find all of them.
     Whole(ConnectedCounts),
-    /// Those that the caller may find.
     Found(Vec<Standing>),
 }
 
 impl Connected {
-    /// Reads them.
     pub async fn read(
         state: &AppState,
         caller: &Caller,
@@ -44,7 +42,6 @@ impl Connected {
         Ok(Self(Source::Found(all)))
     }
 
-    /// How many there are.
     pub fn counts(&self) -> ConnectedCounts {
         let all = match &self.0 {
             Source::Whole(counts) => return counts.clone(),
@@ -63,7 +60,8 @@ impl Connected {
         }
     }
 
-    /// The first ones that cannot be added, or of which the forge does not tell everything.
+    /// Returns the first repositories that cannot be added, or whose data from the forge is
+    /// incomplete.
     pub async fn errors(
         &self,
         state: &AppState,
@@ -85,7 +83,7 @@ impl Connected {
     }
 }
 
-/// Whether a caller may find a repository of a connection, or could if it were added.
+/// Returns whether a caller may find a repository of a connection, or could if it were added.
 fn finds(
     state: &AppState,
     caller: &Caller,
@@ -115,7 +113,8 @@ fn finds(
     is_shown && state.access.would_find(caller, attributes)
 }
 
-/// Whether a caller could find one of the private repositories that a forge lists, if the policies alone decided.
+/// Returns whether the policies alone would let a caller find one of the forge's private
+/// repositories.
 pub fn finds_private(state: &AppState, caller: &Caller, listed: &[Listed]) -> bool {
     let mut private = listed.iter().filter(|one| one.shown_to != ShownTo::Everyone);
     private.any(|one| {

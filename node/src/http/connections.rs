@@ -21,7 +21,6 @@ use crate::api::connections::{ConnectRequest, Connection, ConnectionList, Webhoo
 use crate::api::problem::ProblemBody;
 use crate::forges::{ConnectError, Connecting, webhook_path};
 
-/// A connection as the API shows it to a caller.
 async fn shown(
     state: &AppState,
     caller: &Caller,
@@ -31,7 +30,7 @@ async fn shown(
     Ok(Connection::new(found, counts))
 }
 
-/// The caller's connection with this id or URL.
+/// Finds a connection of the caller's tenant by id or URL.
 async fn find(
     state: &AppState,
     caller: &Caller,
@@ -47,7 +46,7 @@ async fn find(
     })
 }
 
-/// Lists the connections to forges. Their repositories are counted as far as the caller may find them.
+/// Lists the connections to forges. Counts include only repositories that the caller may find.
 #[utoipa::path(get, path = "/api/v1/connections", tag = "repositories", operation_id = "list_connections", responses(
     (status = 200, body = ConnectionList),
     (status = 403, body = ProblemBody, content_type = "application/problem+json"),
@@ -65,8 +64,8 @@ pub async fn list(
     Ok(Json(ConnectionList { connections }))
 }
 
-/// Connects a forge: all of its repositories that pass the filter are added, and follow it from then on. For a forge
-/// that is connected, what the request names is changed.
+/// Connects a forge: adds its repositories that pass the filter and keeps them up to date. For a
+/// connected forge, changes the given fields.
 #[utoipa::path(post, path = "/api/v1/connections", tag = "repositories", operation_id = "connect", request_body = ConnectRequest, responses(
     (status = 201, body = Connection),
     (status = 200, description = "It was connected before, and is changed", body = Connection),
@@ -89,7 +88,7 @@ pub async fn add(
     Ok((status, Json(Connection { notice, ..Connection::new(connection, counts) })))
 }
 
-/// Who finds private repositories where nobody has chosen that.
+/// Explains who finds private repositories by default.
 fn notice(kind: &str) -> String {
     let way = match kind.parse::<Kind>().is_ok_and(Kind::tells_readers) {
         true => "`--permissions forge` shows them only to people who may read them on the forge",
@@ -134,7 +133,7 @@ pub async fn show(
     Ok(Json(Connection { webhook, errors, ..Connection::new(found, connected.counts()) }))
 }
 
-/// Has a forge asked at once what it has.
+/// Lists the forge's repositories again immediately.
 #[utoipa::path(post, path = "/api/v1/connections/{id}/sync", tag = "repositories", operation_id = "sync_connection",
     params(("id" = String, Path, description = "Its id")), responses(
     (status = 202, description = "It is asked in a moment"),

@@ -9,13 +9,13 @@ use crate::api::bytes_of;
 use crate::api::repos::File;
 use crate::api::search::{ResultType, SearchResult};
 
-/// Files that are read at once.
+/// Number of files that are read concurrently.
 const READ_AT_ONCE: usize = 4;
-/// Bytes of all files of an answer, after which no further one is read.
+/// No further file is read once a response has this many bytes of files.
 const MAX_BYTES: u64 = 64 << 20;
 
-/// Reads the file of each result, in the name of the caller. Repositories have none. `bytes` are those read for the same
-/// answer.
+/// Reads the file of each result on behalf of the caller; repository results have none. `bytes`
+/// counts what was read for the same response.
 pub async fn contents(
     api: &InProcess,
     results: &[SearchResult],

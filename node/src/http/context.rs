@@ -17,12 +17,10 @@ use super::problem::{self, Problem};
 use crate::telemetry::request::{ACCESS_LOG, Ids, answering};
 use crate::telemetry::traces;
 
-/// Carries the id of a request, in and out.
 pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const TRACE_PARENT: HeaderName = HeaderName::from_static("traceparent");
 const MAX_REQUEST_ID_BYTES: usize = 128;
 
-/// The outermost layer of every route.
 pub async fn with_context(
     State(state): State<Arc<AppState>>,
     request: Request,
@@ -62,7 +60,6 @@ pub async fn with_context(
     response
 }
 
-/// Gives an answer the id of its request.
 pub fn with_id(mut response: Response, id: &str) -> Response {
     if let Ok(value) = HeaderValue::from_str(id) {
         response.headers_mut().insert(REQUEST_ID, value);
@@ -70,7 +67,7 @@ pub fn with_id(mut response: Response, id: &str) -> Response {
     response
 }
 
-/// What keeps a browser from taking an answer for something else than data.
+/// Keeps browsers from sniffing or caching responses.
 pub async fn with_safe_headers(mut response: Response) -> Response {
     let headers = response.headers_mut();
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
@@ -78,7 +75,7 @@ pub async fn with_safe_headers(mut response: Response) -> Response {
     response
 }
 
-/// The caller's id where it is harmless in logs and headers, else a new one.
+/// Returns the caller's request id if it is safe for logs and headers, otherwise a new one.
 pub fn request_id(headers: &HeaderMap) -> String {
     headers
         .get(REQUEST_ID)
@@ -108,7 +105,7 @@ fn trace_id(headers: &HeaderMap) -> Option<String> {
     valid.then(|| trace.to_owned())
 }
 
-/// A panic in a handler, as an answer. Its message is in the log: see `telemetry`.
+/// Converts a handler's panic to a response. `telemetry` logs its message.
 pub fn panicked(_: Box<dyn Any + Send + 'static>) -> Response {
     Problem::internal().into_response()
 }

@@ -25,7 +25,7 @@ use crate::api::credentials::{
 };
 use crate::api::problem::ProblemBody;
 
-/// Days until a credential expires at most.
+/// Maximum lifetime of a credential.
 const MAX_DAYS: u32 = 36_500;
 
 fn store(state: &AppState) -> Result<&IdentityStore, Problem> {
@@ -60,7 +60,7 @@ pub async fn list(
     Ok(Json(CredentialList { credentials: found.into_iter().map(Credential::from).collect() }))
 }
 
-/// Adds a credential, and fetches the repositories that their remotes had refused.
+/// Adds a credential, and retries the repositories whose remotes had refused access.
 #[utoipa::path(post, path = "/api/v1/credentials", tag = "repositories", operation_id = "add_credential", request_body = CredentialRequest, responses(
     (status = 201, body = CredentialChanged),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
@@ -79,7 +79,7 @@ pub async fn add(
     Ok((StatusCode::CREATED, changed))
 }
 
-/// What was refused may be accepted now.
+/// Retries the repositories that the new secret may give access to.
 async fn changed(
     state: &AppState,
     caller: &aeterna_access::Caller,
@@ -135,7 +135,8 @@ fn new_credential(body: CredentialRequest) -> Result<NewCredential, Problem> {
     Ok(NewCredential { prefix, kind, secret, allow_http: body.allow_http, expires_at })
 }
 
-/// Where the API of a GitHub is that has these remotes: GitHub.com, a subdomain of GHE.com, or GitHub Enterprise Server.
+/// Returns the API URL for remotes on GitHub.com, a subdomain of GHE.com, or GitHub Enterprise
+/// Server.
 fn github_api(prefix: &Prefix, is_http: bool) -> String {
     let prefix = prefix.to_string();
     let authority = prefix.split('/').next().unwrap_or_default();
@@ -167,7 +168,7 @@ fn place_of(source: SecretSource) -> Result<SecretPlace, Problem> {
     }
 }
 
-/// Why ssh cannot sign in with a key file.
+/// Explains why ssh cannot use a key file.
 fn no_secret(text: &str) -> Option<&'static str> {
     let mut words = text.split_whitespace();
     let is_algorithm =
@@ -199,7 +200,8 @@ fn ends(days: Option<u32>) -> Result<Option<OffsetDateTime>, Problem> {
     }
 }
 
-/// Replaces the secret of a credential or the keys of its host, and fetches the repositories that their remotes had refused.
+/// Replaces the secret or the host keys of a credential, and retries the repositories whose remotes
+/// had refused access.
 #[utoipa::path(put, path = "/api/v1/credentials/{id}", tag = "repositories", operation_id = "rotate_credential",
     params(("id" = String, Path, description = "Its id")), request_body = RotateRequest, responses(
     (status = 200, body = CredentialChanged),
@@ -225,7 +227,7 @@ pub async fn rotate(
     changed(&state, &caller, rotated.map_err(failed)?).await
 }
 
-/// Removes a credential. What was fetched with it stays.
+/// Removes a credential. Repositories that were fetched with it stay.
 #[utoipa::path(delete, path = "/api/v1/credentials/{id}", tag = "repositories", operation_id = "remove_credential",
     params(("id" = String, Path, description = "Its id")), responses(
     (status = 204, description = "No remote gets it any more"),
@@ -241,7 +243,7 @@ pub async fn remove(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Tests whether a remote gives access with a credential.
+/// Tests whether a remote accepts a credential.
 #[utoipa::path(post, path = "/api/v1/credentials/{id}/test", tag = "repositories", operation_id = "test_credential",
     params(("id" = String, Path, description = "Its id")), request_body = CredentialTestRequest, responses(
     (status = 200, body = CredentialTested),

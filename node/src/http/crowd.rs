@@ -8,14 +8,14 @@ use axum::response::{IntoResponse, Response};
 
 use super::problem::Problem;
 
-/// That a request came over such a connection.
+/// Marks a request on a connection beyond the limit.
 #[derive(Clone, Copy, Debug)]
 pub struct Crowded;
 
-/// Who is answered nonetheless.
+/// Paths that are still served.
 const WATCHERS: [&str; 4] = ["/livez", "/readyz", "/metrics", "/internal/shutdown"];
 
-/// Refuses what came over such a connection with 503, and has the connection end with its first answer.
+/// Refuses other requests on such a connection, and closes it after its first response.
 pub async fn shed(request: Request, next: Next) -> Response {
     if request.extensions().get::<Crowded>().is_none() {
         return next.run(request).await;

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 use super::problem::Problem;
 
-/// Parameters of the URL. The type must refuse unknown names.
+/// Extracts the URL's parameters. The type must refuse unknown names.
 pub struct Parameters<T>(pub T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Parameters<T> {
@@ -29,7 +29,8 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Parameters<T> 
     }
 }
 
-/// serde names an unknown or repeated field in its message alone.
+/// Extracts the name of an unknown, repeated or missing field, which serde gives only in its
+/// message.
 fn named_in(message: &str) -> Option<String> {
     ["unknown field `", "duplicate field `", "missing field `"]
         .iter()
@@ -38,7 +39,6 @@ fn named_in(message: &str) -> Option<String> {
         .map(|(name, _)| name.to_owned())
 }
 
-/// A JSON body.
 pub struct JsonBody<T>(pub T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonBody<T> {
@@ -52,7 +52,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonBody<T> {
     }
 }
 
-/// A body that may be missing; one that is there has a type.
+/// An optional body counts as present if the request has a `Content-Type`.
 impl<T: DeserializeOwned, S: Send + Sync> OptionalFromRequest<S> for JsonBody<T> {
     type Rejection = Problem;
 
@@ -68,7 +68,6 @@ fn refused(rejection: &JsonRejection) -> Problem {
     unread(rejection.status(), rejection.body_text())
 }
 
-/// The problem of a body that cannot be read.
 pub fn unread(status: StatusCode, reason: String) -> Problem {
     let (status, code) = match status {
         StatusCode::PAYLOAD_TOO_LARGE => (StatusCode::PAYLOAD_TOO_LARGE, "body-too-large"),

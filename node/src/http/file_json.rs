@@ -15,13 +15,9 @@ use super::problem::Problem;
 use crate::api::json;
 use crate::api::repos::File;
 
-/// Bytes of a text that are written as JSON at a time. A file with no more goes in one piece, with its length.
+/// Bytes of text that are encoded at a time. A smaller file is sent in one piece, with its length.
 const PART_BYTES: usize = 256 << 10;
 
-/// The response with a file's JSON.
-///
-/// # Errors
-/// 500 when it cannot be written.
 pub async fn response(file: FileContent) -> Result<Response, Problem> {
     if file.content.len() <= PART_BYTES {
         return blocking::run(move || Json(File::from(file)).into_response()).await;
@@ -39,9 +35,8 @@ pub async fn response(file: FileContent) -> Result<Response, Problem> {
 struct Unsent(VecDeque<Piece>);
 
 enum Piece {
-    /// JSON.
     Written(Vec<u8>),
-    /// A text within quotes, from a byte of it.
+    /// A text to be escaped, and the offset of its unsent rest.
     Text(String, usize),
 }
 

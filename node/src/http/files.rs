@@ -18,7 +18,6 @@ use super::{AppState, file_json};
 use crate::api::problem::ProblemBody;
 use crate::api::repos::{File, Tree, TreeEntry};
 
-/// What to read.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -31,7 +30,6 @@ pub struct PathParameters {
     rev: Option<String>,
 }
 
-/// Which folder to list.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -45,7 +43,7 @@ pub struct TreeParameters {
 }
 
 impl PathParameters {
-    /// The path of the file, and the revision.
+    /// Returns the path and the revision.
     pub fn file(self) -> Result<(Vec<u8>, Option<String>), Problem> {
         let path = path_of(self.path, self.path_base64)?
             .ok_or_else(|| Problem::parameter("path", "`path` is missing: say which file"))?;

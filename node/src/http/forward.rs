@@ -33,21 +33,21 @@ use crate::gather::WITHOUT_ACCESS;
 use crate::telemetry::request::current;
 use crate::telemetry::traces;
 
-/// Bytes of a response that is forwarded in one message at most, as to nodes that take no other.
+/// Maximum size of a response in a single message, which older nodes require.
 pub const MAX_FORWARDED: usize = 64 << 20;
-/// Bytes of the parts that a larger one is sent in.
+/// Size of each part of a streamed response.
 const PART_BYTES: usize = 256 << 10;
-/// Bytes that are waited for before the client gets any: a response that is smaller has a length, and fails as a whole.
+/// A smaller response is buffered, so that it has a length and fails as a whole.
 const HELD_BYTES: usize = 1 << 20;
-/// Parts that wait for the client.
+/// Capacity of the channel to the client.
 const PARTS_AHEAD: usize = 16;
-/// Time that a forwarded operation may take.
+/// Time limit of a forwarded operation.
 const DEADLINE: Duration = Duration::from_secs(30);
-/// Time that a request waits for a node to open a shard that it has become the owner of.
+/// How long a request waits for a new owner to open its shard.
 const OPENING: Duration = Duration::from_secs(3);
-/// Pause before a node is asked again.
+/// Pause between attempts while the shard is being opened.
 const OPENING_PAUSE: Duration = Duration::from_millis(50);
-/// Headers that belong to one connection (RFC 9110, 7.6.1), or are made anew.
+/// Headers that belong to one connection (RFC 9110, 7.6.1), or that each node sets itself.
 const HOP_HEADERS: [HeaderName; 6] = [
     header::CONNECTION,
     header::TRANSFER_ENCODING,
@@ -57,19 +57,18 @@ const HOP_HEADERS: [HeaderName; 6] = [
     header::HOST,
 ];
 
-/// What the owner of a shard sends.
 type Messages = Streaming<proto::ForwardResponse>;
 
-/// That a request was forwarded by another node, which has checked it, and on whose behalf.
+/// Marks a request that another node has checked and forwarded, with its caller.
 #[derive(Clone, Debug)]
 pub struct Forwarded(pub Arc<Caller>);
 
-/// The id that an added repository gets: it decides its shard.
+/// The id for a new repository, which determines its shard.
 #[derive(Clone, Copy, Debug)]
 pub struct NewId(pub RepositoryId);
 
-/// Has a repository added by the owner of its shard: one that is served now, as the id is free to
-/// choose.
+/// Forwards the addition of a repository to the owner of its shard. The id is chosen so that the
+/// shard is one that is served.
 pub async fn add_at_owner(
     State(state): State<Arc<AppState>>,
     by: By,
@@ -91,7 +90,7 @@ pub async fn add_at_owner(
     }
 }
 
-/// Has a request about a repository answered by the owner of its shard.
+/// Forwards a request about a repository to the owner of its shard.
 pub async fn to_owner(
     State(state): State<Arc<AppState>>,
     by: By,
@@ -128,14 +127,14 @@ pub async fn to_owner(
     }
 }
 
-/// What is known of a repository is in the catalog too, but for the progress of its work.
+/// The catalog knows everything about a repository except the progress of its job.
 fn is_answered_by_the_catalog(request: &Request) -> bool {
     let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
     request.method() == Method::GET && route == Some("/api/v1/repos/{id}")
 }
 
-/// Forwards a caller's request to the node where a repository is; with `new`, the request adds it. Where nobody answers
-/// it comes back.
+/// Forwards a request to the node that owns a repository; with `new`, the request adds it. Returns
+/// the request if no node answers.
 pub async fn forward(
     state: &AppState,
     caller: &Caller,
@@ -254,8 +253,8 @@ async fn call(
     Ok(response)
 }
 
-/// The body that comes in parts: whole, or as it comes if it is large. The client has `patience` to take a part, as
-/// what waits for it keeps other calls of the two nodes waiting.
+/// Buffers a small body and streams a large one. The client must accept each part within
+/// `patience`, as unread parts block other calls between the two nodes.
 async fn received(mut parts: Messages, patience: Duration) -> Result<Body, Status> {
     let mut held = Vec::new();
     while held.len() < HELD_BYTES {
@@ -278,7 +277,7 @@ async fn received(mut parts: Messages, patience: Duration) -> Result<Body, Statu
     Ok(Body::from_stream(parts))
 }
 
-/// Hands parts on as they come, and after the last an empty one.
+/// Forwards parts as they arrive, and an empty one after the last.
 async fn pass_on(
     first: Bytes,
     mut parts: Messages,
@@ -344,10 +343,8 @@ fn put_headers(from: &[proto::Header], into: &mut HeaderMap) {
     }
 }
 
-/// Answers a request that another node forwarded, if this node owns its shard.
-///
-/// # Errors
-/// [`Code::FailedPrecondition`] when it does not, under that epoch.
+/// Handles a forwarded request. Fails with [`Code::FailedPrecondition`] unless this node owns the
+/// shard under the request's epoch.
 pub async fn answer(
     state: &AppState,
     cluster: &Cluster,
@@ -389,10 +386,7 @@ pub async fn answer(
     })
 }
 
-/// An answer as one message.
-///
-/// # Errors
-/// When it is too large for one.
+/// Encodes a response as one message. Fails if it is too large.
 pub async fn whole(answer: Response) -> Result<proto::ForwardResponse, Status> {
     let (parts, body) = answer.into_parts();
     let body = to_bytes(body, MAX_FORWARDED).await.map_err(|_| {
@@ -401,7 +395,7 @@ pub async fn whole(answer: Response) -> Result<proto::ForwardResponse, Status> {
     Ok(proto::ForwardResponse { body, ..head_of(&parts) })
 }
 
-/// An answer as several messages: status and headers, then the body in parts.
+/// Encodes a response as several messages: status and headers, then the parts of the body.
 pub fn in_parts(answer: Response) -> impl Stream<Item = Result<proto::ForwardResponse, Status>> {
     let (parts, body) = answer.into_parts();
     let body = body.into_data_stream().flat_map(|frame| {

@@ -16,17 +16,15 @@ use super::problem::Problem;
 const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 const FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
 
-/// Whose requests are served.
 #[derive(Clone, Copy, Debug)]
 pub struct Guard {
-    /// Address that the server listens on.
     pub listen: IpAddr,
-    /// Whether callers sign in. Then the server may have any name, and no page can use it without a token.
+    /// Whether callers sign in. If so, any host name is accepted, as other sites have no token.
     pub is_signed_in: bool,
 }
 
-/// Refuses requests whose `Host` is not this server's, and those of other sites that change
-/// something. What another node forwards has passed that node's guard.
+/// Refuses requests with a foreign `Host`, and cross-site requests that change something. Forwarded
+/// requests have passed the guard of the first node.
 pub async fn guard(State(guard): State<Guard>, request: Request, next: Next) -> Response {
     if request.extensions().get::<Forwarded>().is_some() {
         return next.run(request).await;

@@ -21,7 +21,7 @@ use crate::telemetry::RepositoryGauges;
 
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// That the process lives.
+/// The response of the liveness probe.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Alive {
@@ -36,7 +36,6 @@ pub struct Alive {
 }
 
 impl Alive {
-    /// Of a node that has started then.
     pub fn since(started: Instant, node: &str) -> Self {
         Self {
             status: "alive",
@@ -47,29 +46,30 @@ impl Alive {
     }
 }
 
-/// That the node can answer.
+/// The response of the readiness probe.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Ready {
     /// Always `ready`.
     status: &'static str,
-    /// Jobs that run. Where people sign in, `/metrics` has this and the next, which need a permission.
+    /// Number of running jobs. With access control, this and `jobsWaiting` are only in `/metrics`,
+    /// which needs a permission.
     #[serde(skip_serializing_if = "Option::is_none")]
     jobs_running: Option<u64>,
-    /// Jobs that wait.
+    /// Number of waiting jobs.
     #[serde(skip_serializing_if = "Option::is_none")]
     jobs_waiting: Option<u64>,
     /// Why indexing is paused, such as for a full disk; searches go on.
     #[serde(skip_serializing_if = "Option::is_none")]
     indexing_paused: Option<String>,
-    /// Present while a cluster's node has heard of no other: which shard map its searches go by.
+    /// Present while a cluster node has seen no other node: the shard map that its searches use.
     #[serde(skip_serializing_if = "Option::is_none")]
     alone: Option<String>,
 }
 
 impl Ready {
-    /// Leaves out what may tell of repositories that the reader must not know of: that there is work, and why it
-    /// failed on a full disk, which names a URL or a path.
+    /// Removes what may reveal hidden repositories: job counts, and the reason for a pause, which
+    /// can name a URL or a path.
     fn without_repositories(self) -> Self {
         let reason = "a disk is full or nearly full; the log says more";
         Self {
@@ -81,15 +81,15 @@ impl Ready {
     }
 }
 
-/// Whether the process lives; looks at nothing else.
+/// Checks only that the process runs.
 #[utoipa::path(get, path = "/livez", tag = "operation", responses((status = 200, body = Alive)))]
 pub async fn live(State(state): State<Arc<AppState>>) -> Json<Alive> {
     Json(Alive::since(state.started, &state.config.node_name))
 }
 
-/// Whether the node can answer searches, and outside of a cluster take work. A cluster's nodes search on
-/// without their database. As long as a node starts, whatever else is asked for is refused as this is, with
-/// what it waits for.
+/// Checks that the node can answer searches and, outside of a cluster, accept jobs. Cluster nodes
+/// keep searching without their database. While a node starts, all other routes fail like this one,
+/// and say what the node is waiting for.
 #[utoipa::path(get, path = "/readyz", tag = "operation", responses(
     (status = 200, body = Ready),
     (status = 503, body = ProblemBody, content_type = "application/problem+json"),
@@ -99,7 +99,7 @@ pub async fn ready(State(state): State<Arc<AppState>>) -> Result<Json<Ready>, Pr
     Ok(Json(if state.access.is_on() { ready.without_repositories() } else { ready }))
 }
 
-/// The same for whoever reaches the listener for probes.
+/// The readiness probe of the listener that needs no sign-in.
 pub(super) async fn ready_for_anyone(
     State(state): State<Arc<AppState>>,
 ) -> Result<Json<Ready>, Problem> {
@@ -146,12 +146,10 @@ pub async fn metrics(State(state): State<Arc<AppState>>) -> Result<Response, Pro
     Ok(openmetrics(measure(&state).await?))
 }
 
-/// Answers with metrics.
 pub(super) fn openmetrics(text: String) -> Response {
     ([(header::CONTENT_TYPE, OPENMETRICS)], text).into_response()
 }
 
-/// Every metric as it is now.
 pub(super) async fn measure(state: &AppState) -> Result<String, Problem> {
     let health = state.manager.health().await;
     // All other metrics are available without the catalog, and matter most during its outage.
@@ -200,8 +198,8 @@ async fn count_by_state(manager: &RepoManager) -> Result<Vec<(&'static str, u64)
     Ok(RepositoryState::ALL.iter().map(|state| (state.as_str(), count(state))).collect())
 }
 
-/// Stops the server, from this machine alone, and answers once no work is left. A repeated call, or one signal after
-/// it, changes nothing; a second signal stops immediately.
+/// Stops the server, and responds once its work has ended. Only local callers may do this. A
+/// repeated call or one later signal has no effect; a second signal stops immediately.
 #[utoipa::path(post, path = "/internal/shutdown", tag = "operation", responses(
     (status = 204, description = "No work is left, or what is left is not waited for; the process ends"),
     (status = 403, description = "Not from this machine", body = ProblemBody, content_type = "application/problem+json"),
@@ -213,7 +211,7 @@ pub async fn shutdown(
     stop_by(peer, &state.stop).await
 }
 
-/// Has the server stop, if it is asked from this machine, and waits until it has.
+/// Stops the server if the peer is local, and waits until its work has ended.
 pub async fn stop_by(peer: Option<Extension<Peer>>, stop: &Stop) -> Result<StatusCode, Problem> {
     if !peer.is_some_and(|Extension(Peer(address))| address.ip().is_loopback()) {
         return Err(Problem::new(

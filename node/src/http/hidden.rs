@@ -30,7 +30,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const TENANTS: [&str; 2] = ["default", "umbrella"];
 const GROUPS: [&str; 2] = ["payments", "search"];
 
-/// Names of repositories, and their files. The segments of eight are merged into one.
+/// Repositories with their files. Eight segments are merged into one.
 const REPOSITORIES: [(&str, &[(&str, &str)]); 8] = [
     ("payments/api", &[("src/pay.rs", "pub fn needle() {}\n// alpha\n"), ("a.md", "alpha\n")]),
     ("payments/web", &[("app.ts", "export function needle() { return 1 }\n"), ("b.md", "beta\n")]),
@@ -42,7 +42,7 @@ const REPOSITORIES: [(&str, &[(&str, &str)]); 8] = [
     ("tools/new", &[("d.md", "delta and gamma\n")]),
     ("tools/old", &[("run.py", "needle = 'alpha'\n"), ("only.rb", "def delta; end\n")]),
 ];
-/// Files that a repository names and whose objects it lacks: others have them.
+/// Files whose objects a repository refers to but lacks; other repositories have them.
 const LACKING: (&str, &[(&str, &str)]) = (
     "search/texts",
     &[
@@ -83,7 +83,7 @@ const QUERIES: [&str; 18] = [
 const PARAMETERS: [&str; 6] =
     ["", "&facets=true", "&pageSize=1", "&requireComplete=true", "&chunks=false", "&explain=true"];
 
-/// A server's repositories, policies and what someone asks it.
+/// The repositories, policies and requests of one test case.
 #[derive(Clone, Debug)]
 struct Case {
     /// Number of the tenant that has each repository.
@@ -165,7 +165,7 @@ async fn text(response: Response) -> String {
     String::from_utf8(body.to_vec()).unwrap()
 }
 
-/// Status and body, without what differs from one request to the next: times, and how far a search was when.
+/// Returns the status and body without times and progress, which differ between requests.
 async fn answer(router: &Router, target: &str, token: &str) -> String {
     let response = ask(router, "GET", &format!("/api/v1/{target}"), token, Value::Null).await;
     let status = response.status();
@@ -205,7 +205,7 @@ fn forget_times(value: &mut Value) {
     }
 }
 
-/// A server, and the token of someone who asks it.
+/// A server, and the token of its caller.
 struct Server {
     state: Arc<AppState>,
     router: Router,
@@ -214,7 +214,7 @@ struct Server {
 }
 
 impl Server {
-    /// Starts one with some of the repositories, each under its number.
+    /// Starts a server with some of the repositories.
     async fn start(case: &Case, folder: &Path, numbers: &[usize]) -> Self {
         let data = tempfile::tempdir().unwrap();
         let file = data.path().join("administrator-token");
@@ -245,15 +245,14 @@ impl Server {
     }
 }
 
-/// The identities of the repositories, the same on each server: all are in one shard.
+/// Returns repository ids that are the same on each server, and all in one shard.
 fn ids(state: &AppState) -> Vec<RepositoryId> {
     let ids = (1..).map(|number| RepositoryId(Uuid::from_u128(number)));
     let is_in_first = |id: &RepositoryId| state.manager.index().number_of(*id) == 0;
     ids.filter(is_in_first).take(REPOSITORIES.len()).collect()
 }
 
-/// Adds repositories, and waits until everything of them can be searched. All of them together are merged into one
-/// segment.
+/// Adds repositories, and waits until they are fully indexed and merged into one segment.
 async fn add_repositories(state: &AppState, folder: &Path, case: &Case, numbers: &[usize]) {
     let ids = ids(state);
     for number in numbers {

@@ -16,12 +16,11 @@ use super::problem::{OfOwner, Problem};
 use crate::api::history::{FileBlame, FileHistory};
 use crate::api::problem::ProblemBody;
 
-/// Histories that a node reads at once: each may take a processor for seconds.
+/// Maximum number of histories read at once; each may occupy a processor for seconds.
 pub const CONCURRENT: usize = 8;
 const COMMITS: u32 = 50;
 const MAX_COMMITS: u32 = 1_000;
 
-/// Whose history to read, and how much of it.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -43,9 +42,9 @@ fn permit(state: &AppState) -> Result<SemaphorePermit<'_>, Problem> {
     state.histories.try_acquire().map_err(|_| Problem::too_many_histories(CONCURRENT))
 }
 
-/// Lists the commits that changed a file or folder, the newest first.
+/// Lists the commits that changed a file or folder, newest first.
 ///
-/// A page has what was found within seconds, which can be nothing while there are older commits.
+/// A page has a time limit of a few seconds, so it can be empty although older commits exist.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/history", tag = "repositories", operation_id = "file_history",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), HistoryParameters), responses(
     (status = 200, body = FileHistory),
@@ -76,7 +75,7 @@ pub async fn history(
     Ok(Json(log.await?.into()))
 }
 
-/// Says which commit each line of a file is from, as far as it is found within seconds.
+/// Shows the commit of each line of a file, within a time limit of a few seconds.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/blame", tag = "repositories", operation_id = "file_blame",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PathParameters), responses(
     (status = 200, body = FileBlame),

@@ -22,19 +22,19 @@ use super::problem::Problem;
 use super::repos::NoParameters;
 use crate::api::problem::ProblemBody;
 
-/// Bytes of the largest message. GitHub sends up to 25 MB of JSON, which are more in a form: each quote and each brace
-/// has three bytes there.
+/// Maximum size of a message. GitHub sends up to 25 MB of JSON, which form encoding enlarges: each
+/// quote and brace takes three bytes.
 const MAX_MESSAGE: usize = 50 << 20;
-/// Bytes that the messages of one moment may have together. A form counts twice, as its text is decoded.
+/// Maximum total size of the messages in memory. A form counts twice, as it is decoded.
 const MAX_MESSAGES: usize = 160 << 20;
-/// Time that a message may take to be handled. After that, it is handled again if it comes again.
+/// Time for handling a message. After it, a redelivery is handled again.
 const LEASE: Duration = Duration::from_secs(120);
-/// Time in which a forge is answered. They wait for 5 to 10 seconds, and the work goes on after the answer.
+/// Time limit for the response. Forges wait for 5 to 10 seconds; the work continues afterwards.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-/// How often is looked whether another request has handled the same message.
+/// Interval at which a redelivery checks whether the first delivery has been handled.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Room in memory for messages of forges.
+/// The memory budget for webhook messages.
 pub struct Room(Arc<Semaphore>);
 
 impl Default for Room {
@@ -43,14 +43,15 @@ impl Default for Room {
     }
 }
 
-/// The body of a request, and its room.
+/// A request body, with its share of the budget.
 struct Received {
     body: Vec<u8>,
     _room: Option<OwnedSemaphorePermit>,
 }
 
 impl Room {
-    /// Receives a body. Its room is taken as it comes: nobody keeps others waiting by announcing a large one.
+    /// Receives a body. The budget is charged as bytes arrive, so announcing a large body blocks
+    /// nobody.
     async fn receive(&self, body: Body, is_form: bool) -> Result<Received, Problem> {
         // The allocation uses no memory until data is written to it.
         let expected = body.size_hint().exact().and_then(|bytes| usize::try_from(bytes).ok());
@@ -81,7 +82,7 @@ impl Room {
     }
 }
 
-/// Takes a message of a forge: what was pushed to is fetched at once.
+/// Receives a forge's webhook, and fetches the repository that was pushed to.
 #[utoipa::path(post, path = "/hooks/{kind}/{connection}", tag = "repositories", operation_id = "hook", request_body = String,
     params(("kind" = String, Path, description = "`github`, `gitlab`, `gitea` or `bitbucket`"), ("connection" = String, Path, description = "Id of the connection")), responses(
     (status = 202, description = "It is followed"),
@@ -147,7 +148,7 @@ pub async fn take(
     Ok(StatusCode::ACCEPTED)
 }
 
-/// Reads a message, and what marks it when it is sent again.
+/// Parses a message, and returns the key that identifies its redeliveries.
 fn read(
     request: webhook::Request<'_>,
     (kind, connection): (Kind, Uuid),
@@ -168,7 +169,7 @@ fn read(
     Ok((message, Some(digest)))
 }
 
-/// Whether a message is to be handled here. While someone else does that, it is not known yet.
+/// Returns whether this request is to handle a message. Waits while another request handles it.
 async fn reserve(state: &AppState, delivery: &str, since: Instant) -> Result<bool, Problem> {
     loop {
         let begun = state.manager.catalog().begin_delivery(delivery, LEASE).await;

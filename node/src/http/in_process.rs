@@ -18,14 +18,14 @@ use crate::api::problem::{PROBLEM_TYPE, ProblemBody, Refusal};
 use crate::api::repos::File;
 use crate::gather::GatherError;
 
-/// The API's routes, for handlers that answer with what others do.
+/// The API's routes, for handlers that call other handlers.
 #[derive(Clone)]
 pub struct Routes(pub Router);
 
-/// Bytes of an answer at most; a file's JSON may be six times as large as the file.
+/// Maximum size of a response; a file's JSON may be six times as large as the file.
 const MAX_ANSWER: usize = 256 << 20;
 
-/// The API for one caller.
+/// Calls the API in this process, on behalf of a signed-in caller.
 #[derive(Clone)]
 pub struct InProcess {
     api: Router,
@@ -33,15 +33,10 @@ pub struct InProcess {
 }
 
 impl InProcess {
-    /// These routes, for a caller who has signed in.
     pub fn new(api: Router, caller: Arc<Caller>) -> Self {
         Self { api, caller }
     }
 
-    /// Reads a file of a repository.
-    ///
-    /// # Errors
-    /// What the API answers.
     pub async fn file(
         &self,
         repository: &str,
@@ -57,10 +52,7 @@ impl InProcess {
         })
     }
 
-    /// Sends a request, with a body in JSON or none, and returns the body of a success.
-    ///
-    /// # Errors
-    /// What the API answers.
+    /// Sends a request with an optional JSON body. Returns the response's body, or its problem.
     pub async fn ask(
         &self,
         method: Method,

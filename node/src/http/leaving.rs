@@ -10,7 +10,7 @@ use axum::response::Response;
 
 use super::AppState;
 
-/// Says so to clients of HTTP/1.1; HTTP/2 has a frame for it.
+/// Adds `Connection: close` for HTTP/1.1. HTTP/2 has a frame for this purpose.
 pub async fn end_connections(
     State(state): State<Arc<AppState>>,
     request: Request,

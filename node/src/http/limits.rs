@@ -19,7 +19,7 @@ impl From<Exceeded> for Problem {
     }
 }
 
-/// The answer to a request that is in progress until all of the answer is sent.
+/// Keeps a request counted as in progress until its response has been sent.
 pub fn counted(response: Response, request: Option<InProgress>) -> Response {
     match request {
         Some(request) => response.map(|body| Body::new(Counted { body, _request: request })),

@@ -24,33 +24,32 @@ use super::crowd::Crowded;
 use super::tls::Tls;
 use crate::stop::Stop;
 
-/// Connections beyond the limit over which whoever watches the node is answered, and nobody else. They speak
-/// HTTP/1 alone, and end with their first answer.
+/// Connections beyond the limit, for probes and metrics. They use only HTTP/1, and close after
+/// their first response.
 const EXTRA_CONNECTIONS: usize = 32;
 
-/// How long to wait after the system refused to accept, which it does without file descriptors.
+/// Pause after `accept` fails, as it does when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Time for answers that are being written when a shutdown hurries, such as that to who has asked for it.
+/// Time for responses in progress during a forced shutdown, such as the one to the shutdown
+/// request.
 const LAST_WORDS: Duration = Duration::from_millis(250);
 
-/// Who a request comes from.
 #[derive(Clone, Copy, Debug)]
 pub struct Peer(pub SocketAddr);
 
-/// Bounds of a listener.
 #[derive(Clone, Copy, Debug)]
 pub struct ListenerLimits {
-    /// Connections at once, beside the extra ones for whoever watches the node.
+    /// Maximum number of connections, without [`EXTRA_CONNECTIONS`].
     pub connections: usize,
-    /// Time for the head of a request; before the first one, the TLS handshake included.
+    /// Time limit for the head of a request; for the first one, it includes the TLS handshake.
     pub head_timeout: Duration,
-    /// Time for all of a shutdown.
+    /// Time limit for the whole shutdown.
     pub shutdown_timeout: Duration,
 }
 
-/// Serves until no work is left to wait for, then until running requests are answered, or the time for the
-/// shutdown has passed. What is served may be exchanged meanwhile.
+/// Serves until the node has stopped its work, then until running requests are answered or the
+/// shutdown times out. The router may be replaced meanwhile.
 pub async fn serve(
     listener: TcpListener,
     tls: Option<Arc<Tls>>,
@@ -85,7 +84,6 @@ pub async fn serve(
     }
 }
 
-/// What the connections of a listener share.
 struct Server {
     tls: Option<Arc<Tls>>,
     served: watch::Receiver<Router>,
@@ -110,7 +108,7 @@ impl Server {
         Self { tls, served, usual, extra, head_timeout, drained }
     }
 
-    /// Serves a connection until it ends. One that asks for nothing in time is ended.
+    /// Serves a connection until it ends. Closes it if no request arrives in time.
     async fn serve(&self, stream: TcpStream, is_extra: bool, watcher: Watcher) {
         let client = Client {
             peer: stream.peer_addr().ok().map(Peer),
@@ -171,27 +169,24 @@ impl Server {
     }
 }
 
-/// The other end of a connection.
 struct Client {
     peer: Option<Peer>,
     is_extra: bool,
     has_asked: Arc<AtomicBool>,
 }
 
-/// How many connections there may be.
 struct Slots {
     usual: Arc<Semaphore>,
     extra: Arc<Semaphore>,
 }
 
-/// That a connection may be.
 struct Slot {
     _permit: OwnedSemaphorePermit,
     is_extra: bool,
 }
 
 impl Slots {
-    /// One that is free. Connections beyond all of them wait with the system.
+    /// Waits for a free slot. Further connections wait in the system's backlog.
     async fn next(&self) -> Option<Slot> {
         let (usual, extra) = (Arc::clone(&self.usual), Arc::clone(&self.extra));
         let (permit, is_extra) = tokio::select! {
@@ -202,7 +197,7 @@ impl Slots {
         Some(Slot { _permit: permit.ok()?, is_extra })
     }
 
-    /// A usual one instead, where one has become free since.
+    /// Exchanges an extra slot for a regular one, if one has become free.
     fn better(&self, slot: Slot) -> Slot {
         if !slot.is_extra {
             return slot;
@@ -212,7 +207,7 @@ impl Slots {
     }
 }
 
-/// The next connection; `None` once the server stops.
+/// Returns the next connection, or `None` once the server stops.
 async fn accept(
     listener: &TcpListener,
     slots: &Slots,

@@ -27,7 +27,7 @@ use crate::api::access::{Credential, LoginPoll, LoginSession, LoginStarted};
 use crate::api::problem::ProblemBody;
 use crate::api::{json, time_of};
 
-/// How long a renewal is the answer to the same request.
+/// How long a repeated request gets the same renewal.
 const REMEMBERED: Duration = Duration::from_secs(60);
 
 fn provider(state: &AppState) -> Result<&Provider, Problem> {
@@ -37,7 +37,8 @@ fn provider(state: &AppState) -> Result<&Provider, Problem> {
     })
 }
 
-/// What the client keeps for the next step, as text. It holds the client's own secrets alone.
+/// Encodes the state that the client keeps for the next step. It holds only the client's own
+/// secrets.
 fn packed(step: &impl Serialize) -> String {
     URL_SAFE_NO_PAD.encode(json(step))
 }
@@ -93,7 +94,7 @@ pub async fn start(
     }))
 }
 
-/// Asks whether the person has confirmed.
+/// Checks whether the person has confirmed the code.
 #[utoipa::path(post, path = "/api/v1/login/poll", tag = "access", operation_id = "poll_login", request_body = LoginSession, responses(
     (status = 200, body = LoginPoll),
     (status = 401, description = "The person refused, or the code has expired", body = ProblemBody, content_type = "application/problem+json"),
@@ -141,8 +142,8 @@ async fn renew(state: &AppState, session: &LoginSession) -> Result<Credential, P
     Ok(credential)
 }
 
-/// Renewals of the last moments. Commands that run side by side renew the same sign-in, and many providers take a refresh
-/// token once: its second use ends the sign-in.
+/// Recent renewals. Concurrent commands renew the same sign-in, but many providers accept a refresh
+/// token only once, and end the sign-in at its second use.
 #[derive(Default)]
 pub struct Renewals(Mutex<HashMap<Digest, Renewal>>);
 
@@ -152,7 +153,7 @@ struct Renewal {
 }
 
 impl Renewals {
-    /// The new credential for a session, which is renewed once.
+    /// Renews a session once, and returns the same credential to all who ask.
     async fn get<F: Future<Output = Result<Credential, Problem>>>(
         &self,
         session: &LoginSession,

@@ -23,36 +23,31 @@ use super::AppState;
 use super::problem::Problem;
 use super::search::of_one_kind;
 
-/// Tells these cursors from those of searches of one kind.
+/// Distinguishes these cursors from those of searches of one kind.
 const START: &str = "a1.";
-/// Bytes of a cursor at most: it has one of a cluster for each kind.
+/// Maximum size of a cursor, which holds a cluster cursor for each kind.
 const MAX_BYTES: usize = 8 << 20;
 
-/// Where a page ends.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Cursor {
     /// Hash of the query.
     query: u64,
-    /// Where each kind goes on.
+    /// The position in each kind's results.
     kinds: Vec<Next>,
-    /// The kind whose turn it is.
+    /// The kind of the next result.
     turn: usize,
-    /// What the first page has counted.
+    /// The counts of the first page.
     counts: Counts,
 }
 
-/// Where the results of a kind go on.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 enum Next {
-    /// At the first one.
     First,
-    /// After those before a cursor.
     After(String),
-    /// There are no more.
     Nowhere,
 }
 
-/// Keeps results that are written as the output wants them.
+/// Buffers results in the format of the final output.
 struct Held<'a> {
     output: &'a dyn Output,
     ranked: Mutex<Vec<Ranked>>,
@@ -81,7 +76,6 @@ impl Cursor {
     }
 }
 
-/// One kind while a page is made.
 struct Kind {
     about: About,
     query: String,
@@ -157,7 +151,7 @@ pub fn search(
 }
 
 impl Kind {
-    /// Finds so many more results; for none, they are only counted. Returns how many there are.
+    /// Fetches up to `number` more results, or only counts if it is 0. Returns how many it fetched.
     fn search(
         &mut self,
         state: &Arc<AppState>,
@@ -196,7 +190,7 @@ impl Kind {
     }
 }
 
-/// What the searches tell beside their results.
+/// Merges the counts, facets and gaps of the searches.
 fn united(responses: Vec<SearchResponse>, elapsed: Duration) -> SearchResponse {
     let is_cut = |response: &SearchResponse| {
         let facets = response.facets.iter();
@@ -213,7 +207,7 @@ fn united(responses: Vec<SearchResponse>, elapsed: Duration) -> SearchResponse {
     response
 }
 
-/// How many more results each kind is to give: the next one is always that of a kind that has given the fewest.
+/// Distributes the wanted results over the kinds. The kind with the fewest results gets the next.
 fn shares(kinds: &[Kind], turn: usize, wanted: usize) -> Vec<usize> {
     let mut shares = vec![0; kinds.len()];
     for _ in 0..wanted {
@@ -227,12 +221,12 @@ fn shares(kinds: &[Kind], turn: usize, wanted: usize) -> Vec<usize> {
     shares
 }
 
-/// How many turns a kind is behind the first one.
+/// Returns the position of a kind in a round that starts with `turn`.
 fn place(number: usize, turn: usize, kinds: usize) -> usize {
     (number + kinds - turn % kinds) % kinds
 }
 
-/// The first of each kind, then the second ones, and so on; with the kind whose turn is next.
+/// Interleaves the results of all kinds. Also returns the kind of the next result.
 fn in_turns(kinds: Vec<Kind>, turn: usize) -> (Vec<Ranked>, usize) {
     let count = kinds.len();
     let places = |(number, kind): (usize, Kind)| {

@@ -76,46 +76,34 @@ use crate::forges::Forges;
 use crate::stop::Stop;
 use crate::telemetry::Metrics;
 
-/// What handlers share.
 pub struct AppState {
-    /// Repositories and their index.
     pub manager: Arc<RepoManager>,
-    /// Who may do what.
     pub access: Arc<Access>,
-    /// Searches of this node's index.
     pub pages: Arc<FirstPages>,
-    /// The cluster that this node is one of.
     pub cluster: Option<Arc<Cluster>>,
-    /// Forges that are connected.
     pub forges: Arc<Forges>,
-    /// Room for their messages.
+    /// Memory budget for webhook messages.
     pub messages: hooks::Room,
-    /// Configuration.
     pub config: Config,
-    /// Metrics.
     pub metrics: Arc<Metrics>,
-    /// Address that the server listens on.
     pub address: SocketAddr,
     /// One permit for each search that may run.
     pub searches: Arc<Semaphore>,
-    /// One permit for each search, or part of one, that may wait until fewer run.
+    /// One permit for each search, or part of one, that may wait for a slot.
     pub waiting: Semaphore,
     /// One permit for each part of another node's search that may run.
     pub parts: Arc<Semaphore>,
     /// One permit for each repository operation that may be forwarded from here or to here.
     pub forwards: Arc<Semaphore>,
-    /// One permit for each history of a file that may be read at once.
+    /// One permit for each file history that may be read.
     pub histories: Semaphore,
-    /// Sign-ins of commands that were renewed just now.
+    /// Recently renewed sign-ins of the command line.
     pub renewals: login::Renewals,
-    /// How the server is asked to stop.
     pub stop: Stop,
-    /// When the server started.
     pub started: Instant,
 }
 
 impl AppState {
-    /// The state of a server at this address.
     pub fn new(
         access: Arc<Access>,
         pages: FirstPages,
@@ -158,7 +146,7 @@ impl AppState {
     }
 }
 
-/// The described routes.
+/// Returns the routes that the OpenAPI document describes.
 fn described(state: &Arc<AppState>) -> OpenApiRouter<Arc<AppState>> {
     let adding = OpenApiRouter::new()
         .routes(routes!(repos::add))
@@ -240,7 +228,7 @@ fn described(state: &Arc<AppState>) -> OpenApiRouter<Arc<AppState>> {
         .routes(routes!(openapi::describe))
 }
 
-/// The whole API, and pages that are made of it: they are given its routes, to ask for what they show.
+/// Returns the API together with the pages, which get the API's routes to call them in process.
 pub fn router(
     state: Arc<AppState>,
     pages: impl FnOnce(Router<Arc<AppState>>) -> Router<Arc<AppState>>,
@@ -254,11 +242,11 @@ pub fn router(
     layered(routes.layer(axum::Extension(api)).merge(pages), state)
 }
 
-/// Level of gzip. The page of a long source file is 2 % larger than at the usual level, 6, and takes a tenth less
-/// processor time.
+/// At this level, the page of a long source file is 2 % larger than at the default of 6, and takes
+/// a tenth less processor time.
 const GZIP_LEVEL: i32 = 4;
 
-/// Routes behind everything that a request passes.
+/// Wraps routes in the middleware that every request passes.
 fn layered(routes: Router<Arc<AppState>>, state: Arc<AppState>) -> Router {
     let body_limit = usize::try_from(state.config.max_body_bytes).unwrap_or(usize::MAX);
     let read_timeout = Duration::from_secs(state.config.read_timeout_seconds);
@@ -291,7 +279,7 @@ mod tests {
         open(Config { data: data.to_owned(), ..Config::default() }).await
     }
 
-    /// A server that listens nowhere.
+    /// Opens a server without a listener.
     pub(super) async fn open(config: Config) -> Arc<AppState> {
         let settings = aeterna_repo::ManagerConfig::new(&config.data);
         let manager = RepoManager::open(settings).await.unwrap();
@@ -329,7 +317,6 @@ mod tests {
         state.manager.shutdown().await;
     }
 
-    /// Whoever adds a route decides who may use it.
     #[tokio::test(flavor = "multi_thread")]
     async fn every_route_needs_a_permission_or_is_open_on_purpose() {
         let data = tempfile::tempdir().unwrap();
@@ -348,7 +335,7 @@ mod tests {
         state.manager.shutdown().await;
     }
 
-    /// Generators of clients name a method after each id.
+    /// Client generators name a method after each id.
     #[tokio::test(flavor = "multi_thread")]
     async fn operation_ids_are_unique() {
         let data = tempfile::tempdir().unwrap();

@@ -19,7 +19,7 @@ use super::AppState;
 use super::extract::unread;
 use super::problem::Problem;
 
-/// Fields of bodies that name something; secrets are never read here.
+/// The body fields that name an object. Secrets are never read here.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Names {
@@ -37,7 +37,7 @@ pub struct Names {
     dry_run: bool,
 }
 
-/// Reads the names in the body of a request, and gives the request back.
+/// Reads the names in a request's body, and returns the request intact.
 pub async fn names(state: &AppState, request: Request) -> (Request, Result<Names, Problem>) {
     let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     // Handlers reject other content types without reading the body.
@@ -59,7 +59,7 @@ pub async fn names(state: &AppState, request: Request) -> (Request, Result<Names
     }
 }
 
-/// What a route does to its object. Several routes share an action.
+/// Returns the operation of a route. Several routes share an action.
 pub fn operation(method: &Method, route: &str) -> &'static str {
     const NAMED: [&str; 14] = [
         "sync",
@@ -91,7 +91,7 @@ pub fn operation(method: &Method, route: &str) -> &'static str {
     }
 }
 
-/// The object of a request on a tenant or the cluster.
+/// Returns the object of a request whose resource is a tenant or the cluster.
 pub async fn object(
     state: &AppState,
     caller: &Caller,
@@ -175,7 +175,7 @@ pub async fn object(
     }
 }
 
-/// A repository that is to be added.
+/// Describes a repository that is to be added.
 async fn repository(state: &AppState, caller: &Caller, url: &str, name: Option<String>) -> Object {
     let new = NewUrl { url: url.to_owned(), name: None, branches: Vec::new() };
     match state.manager.for_caller(caller).check(&new).await {
@@ -192,12 +192,12 @@ async fn repository(state: &AppState, caller: &Caller, url: &str, name: Option<S
     }
 }
 
-/// An API token, for a record about it.
+/// Describes an API token for the audit log.
 pub fn of_token(record: &TokenRecord) -> Object {
     token(Some(record.id), (&record.tenant, &record.principal), &record.roles)
 }
 
-/// An API token with this id, or one that nobody may create.
+/// Describes the API token with this id, or one whose creation was refused.
 pub fn token(
     id: Option<Uuid>,
     (tenant, principal): (&str, &str),
@@ -209,7 +209,7 @@ pub fn token(
     format!("token{id} of {principal} in the tenant {tenant}, roles: {roles}").into()
 }
 
-/// A URL without anything that may be a secret: user, password and parameters.
+/// Removes the user, password and parameters from a URL, as they may be secret.
 fn without_login(url: &str) -> String {
     let url = url.split(['?', '#']).next().unwrap_or_default();
     let (scheme, rest) = match url.split_once("://") {

@@ -28,24 +28,23 @@ use utoipa::OpenApi;
 )]
 struct Base;
 
-/// What is described beside the routes.
+/// Returns the document without its routes.
 pub fn document() -> utoipa::openapi::OpenApi {
     Base::openapi()
 }
 
-/// The document as it is sent.
+/// The serialised document.
 #[derive(Clone, Debug)]
 pub struct Document(Bytes);
 
 impl Document {
-    /// Writes it once.
     pub fn new(document: &utoipa::openapi::OpenApi) -> Self {
         // Serialisation cannot fail: the document has only text keys and finite numbers.
         Self(Bytes::from(serde_json::to_vec(document).unwrap_or_default()))
     }
 }
 
-/// This description.
+/// Returns this OpenAPI document.
 #[utoipa::path(get, path = "/openapi.json", tag = "operation", responses(
     (status = 200, description = "OpenAPI 3.1", content_type = "application/json"),
 ))]

@@ -18,7 +18,7 @@ use super::problem::Problem;
 use super::{AppState, context, health, starting};
 use crate::starting::Starting;
 
-/// All that is known while the node is being opened: sizes and counts would be wrong.
+/// The only metrics during startup, when sizes and counts would be wrong.
 const STARTING: &str = "\
 # HELP code_search_starting 1 while the node is being opened
 # TYPE code_search_starting gauge
@@ -26,7 +26,7 @@ code_search_starting 1
 # EOF
 ";
 
-/// What is answered while the node is being opened.
+/// Returns the routes for the time in which the node starts.
 pub fn starting_router(node: Arc<Starting>) -> Router {
     let routes = Router::new()
         .route("/livez", get(starting::live))
@@ -35,7 +35,7 @@ pub fn starting_router(node: Arc<Starting>) -> Router {
     layered(routes.with_state(node))
 }
 
-/// What is answered from then on, until the process ends.
+/// Returns the routes for the time after the start.
 pub fn router(state: Arc<AppState>) -> Router {
     let routes = Router::new()
         .route("/livez", get(health::live))
@@ -65,7 +65,8 @@ async fn metrics(State(state): State<Arc<AppState>>) -> Result<Response, Problem
     Ok(health::openmetrics(without_tenants(&metrics)))
 }
 
-/// Leaves out every count of one tenant. The totals are in other metrics: searches by outcome, requests by route.
+/// Removes all metrics with a tenant label. Other metrics have the totals: searches by outcome,
+/// requests by route.
 fn without_tenants(metrics: &str) -> String {
     let is_of_one = |line: &str| {
         !line.starts_with('#') && (line.contains("{tenant=\"") || line.contains(",tenant=\""))

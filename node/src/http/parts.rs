@@ -16,10 +16,9 @@ use super::problem::Problem;
 use crate::api::repos::NotIndexedList;
 use crate::cluster::Place;
 
-/// Removes the further parts of a repository, which go before it: from then on nothing finds what they have.
+/// Removes all parts of a repository but the first, which must be removed last.
 ///
-/// # Errors
-/// When the owner of one cannot be asked; those before it are gone then, and it may be tried again.
+/// Fails if the owner of a part is unreachable. Earlier parts stay removed, and a retry is safe.
 pub async fn remove_further(
     state: &Arc<AppState>,
     caller: &Arc<Caller>,
@@ -40,10 +39,8 @@ pub async fn remove_further(
     Ok(())
 }
 
-/// What of a repository's further parts is not in the index: of each the first after a cursor.
-///
-/// # Errors
-/// When the owner of one cannot be asked.
+/// Returns the unindexed files after a cursor, for each part of a repository but the first. Fails
+/// if the owner of a part is unreachable.
 pub async fn not_indexed_further(
     state: &Arc<AppState>,
     caller: &Arc<Caller>,
@@ -71,7 +68,7 @@ pub async fn not_indexed_further(
     Ok(lists)
 }
 
-/// Asks the owner of a part; `None` where that is this node.
+/// Calls the owner of a part; returns `None` if this node is the owner.
 async fn ask(
     state: &Arc<AppState>,
     caller: &Arc<Caller>,

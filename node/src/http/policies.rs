@@ -29,12 +29,11 @@ use crate::api::access::{
 use crate::api::problem::ProblemBody;
 use crate::api::time_of;
 
-/// Versions that are listed.
+/// Maximum number of versions in a list.
 const LISTED: u32 = 100;
-/// Decisions that a preview lists.
+/// Maximum number of decisions in a preview.
 const LISTED_DECISIONS: usize = 1_000;
 
-/// Which policies.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -86,7 +85,7 @@ pub async fn versions(
     Ok(Json(PolicyVersionList { versions }))
 }
 
-/// Replaces all policies, if the new ones are valid. Every node decides by them within a second.
+/// Replaces all policies if the new ones are valid. Every node applies them within a second.
 #[utoipa::path(put, path = "/api/v1/policies", tag = "access", operation_id = "replace_policies", request_body = PolicyRequest, responses(
     (status = 200, body = PolicyChanged),
     (status = 400, description = "They are not valid; those before stay in force", body = ProblemBody, content_type = "application/problem+json"),
@@ -191,7 +190,7 @@ impl From<PolicyChangeError> for Problem {
     }
 }
 
-/// Decides as the policies in force do, or others, and says why. Nothing is done.
+/// Evaluates a decision under the current or the given policies, and explains it. Changes nothing.
 #[utoipa::path(post, path = "/api/v1/policies/check", tag = "access", operation_id = "check_policies", request_body = CheckRequest, responses(
     (status = 200, body = Checked),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),

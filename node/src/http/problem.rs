@@ -23,20 +23,19 @@ pub struct Problem {
     retry_after_seconds: Option<u64>,
 }
 
-/// Of what the owner of a repository's shard answers, what is described alike for all.
+/// The errors that all forwarded routes share, for the OpenAPI document.
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "it only describes")]
 pub enum OfOwner {
-    /// A node forwards as much as it may; `Retry-After` says when to try again.
+    /// Too many requests are being forwarded; `Retry-After` says when to try again.
     #[response(status = 429, content_type = "application/problem+json")]
     TooMany(#[to_schema] ProblemBody),
-    /// The shard, its owner or the database is not there now; `Retry-After` says when to try again.
+    /// The shard, its owner or the database is unavailable; `Retry-After` says when to try again.
     #[response(status = 503, content_type = "application/problem+json")]
     Unavailable(#[to_schema] ProblemBody),
 }
 
 impl Problem {
-    /// A problem with a stable code and a sentence for a person.
     pub fn new(status: StatusCode, code: &str, detail: impl Into<String>) -> Self {
         let body = ProblemBody {
             kind: format!("urn:aeterna:problem:{code}"),
@@ -49,26 +48,22 @@ impl Problem {
         Self { status, body: Box::new(body), retry_after_seconds: None }
     }
 
-    /// 400 that names a parameter.
     pub fn parameter(name: &str, detail: impl Into<String>) -> Self {
         let mut problem = Self::new(StatusCode::BAD_REQUEST, "invalid-parameter", detail);
         problem.body.parameter = Some(name.to_owned());
         problem
     }
 
-    /// 429 with `Retry-After`.
     pub fn too_many(detail: impl Into<String>) -> Self {
         Self::new(StatusCode::TOO_MANY_REQUESTS, "too-many-searches", detail).retry_after(1)
     }
 
-    /// 429 while so many histories of files are read already.
     pub fn too_many_histories(most: usize) -> Self {
         let detail =
             format!("{most} histories of files are being read already; try again in a moment");
         Self::new(StatusCode::TOO_MANY_REQUESTS, "too-many-histories", detail).retry_after(1)
     }
 
-    /// 429 for a node that forwards, or answers for others, as much as it may.
     pub fn too_many_forwards(node: &str, most: u64) -> Self {
         let detail = format!(
             "{node} has {most} repository operations of other nodes, or for them, to do already (`cluster.concurrent_forwards`); try again in a moment"
@@ -76,12 +71,11 @@ impl Problem {
         Self::new(StatusCode::TOO_MANY_REQUESTS, "too-many-forwards", detail).retry_after(1)
     }
 
-    /// The same problem with `Retry-After`.
     pub fn retry_after(self, seconds: u64) -> Self {
         Self { retry_after_seconds: Some(seconds), ..self }
     }
 
-    /// 503 for a search that was to be complete and is not.
+    /// 503 for an incomplete search with `requireComplete`.
     pub fn incomplete(skipped: Vec<Skipped>) -> Self {
         let mut problem = Self::new(
             StatusCode::SERVICE_UNAVAILABLE,
@@ -94,7 +88,7 @@ impl Problem {
         problem
     }
 
-    /// 500: something that should not happen; its cause is in the log and not in the answer.
+    /// 500 for an unexpected failure. Its cause goes to the log and not to the client.
     pub fn internal() -> Self {
         Self::new(
             StatusCode::INTERNAL_SERVER_ERROR,
@@ -103,7 +97,6 @@ impl Problem {
         )
     }
 
-    /// 500 for an audit log that was changed.
     pub fn broken_audit(broken: &BrokenLog) -> Self {
         let detail = format!(
             "{broken}; compare it with an earlier `aeterna audit export` or a backup of the database"
@@ -113,34 +106,29 @@ impl Problem {
         problem
     }
 
-    /// 503 with `Retry-After`.
     pub fn unavailable(code: &str, detail: impl Into<String>) -> Self {
         let mut problem = Self::new(StatusCode::SERVICE_UNAVAILABLE, code, detail);
         problem.retry_after_seconds = Some(2);
         problem
     }
 
-    /// 503 for what a shard is needed for that nobody serves now.
     pub fn shard_unavailable(detail: impl Into<String>) -> Self {
         Self::unavailable("shard-unavailable", detail)
     }
 
-    /// For another node.
     pub fn into_refusal(self) -> Refusal {
         Refusal { body: self.body, retry_after_seconds: self.retry_after_seconds }
     }
 
-    /// The status.
     pub fn status(&self) -> StatusCode {
         self.status
     }
 
-    /// All that is said, but for the request's id.
+    /// Returns the document, which has no request id yet.
     pub fn body(&self) -> &ProblemBody {
         &self.body
     }
 
-    /// What is said to a person.
     pub fn detail(&self) -> &str {
         &self.body.detail
     }
@@ -154,8 +142,8 @@ impl IntoResponse for Problem {
     }
 }
 
-/// Gives a response its problem document: one that carries a [`Problem`], or an error that the
-/// framework made without one.
+/// Writes the problem document of a response that carries a [`Problem`], or of an error that the
+/// framework made.
 pub fn finish(response: Response, request_id: &str) -> Response {
     let status = response.status();
     let problem = match response.extensions().get::<Problem>() {
@@ -308,7 +296,6 @@ impl From<ManagerError> for Problem {
     }
 }
 
-/// The status that says what a code of [`ManagerError::code`] means.
 fn status_of(code: &str) -> StatusCode {
     match code {
         "invalid-name"

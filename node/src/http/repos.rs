@@ -34,53 +34,48 @@ use crate::api::repos::{
 
 const DEFAULT_LIMIT: u32 = 100;
 const MAX_LIMIT: u32 = 1000;
-/// Times that a repository's parts are removed at most, before it is: more may be made meanwhile.
+/// Maximum number of attempts to remove a repository's parts, as new ones may appear meanwhile.
 const REMOVALS: usize = 3;
 
-/// Which repositories.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct ListParameters {
-    /// Only those with this in their name, in any case.
+    /// Only repositories whose name contains this text, in any case.
     name: Option<String>,
-    /// Only those in this state.
+    /// Only repositories in this state.
     state: Option<String>,
-    /// `nextCursor` of the page before.
+    /// `nextCursor` of the previous page.
     cursor: Option<String>,
-    /// Repositories of a page, 1 to 1000; default 100.
+    /// Repositories per page, 1 to 1000; default 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<i64>,
 }
 
-/// Which part of a list.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct PageParameters {
-    /// `nextCursor` of the page before.
+    /// `nextCursor` of the previous page.
     cursor: Option<String>,
-    /// Entries of a page, 1 to 1000; default 100.
+    /// Entries per page, 1 to 1000; default 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<i64>,
 }
 
-/// How many events.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct EventParameters {
-    /// Events, newest first, 1 to 1000; default 100.
+    /// Number of events, 1 to 1000; default 100.
     #[param(minimum = 1, maximum = 1000)]
     pub limit: Option<i64>,
 }
 
-/// No parameters.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NoParameters {}
 
-/// The size of a page.
 pub fn limit_of(limit: Option<i64>) -> Result<u32, Problem> {
     let Some(limit) = limit else { return Ok(DEFAULT_LIMIT) };
     u32::try_from(limit).ok().filter(|limit| (1..=MAX_LIMIT).contains(limit)).ok_or_else(|| {
@@ -131,7 +126,6 @@ pub async fn list(
     Ok(Json(RepositoryList { repositories, next_cursor }))
 }
 
-/// The repositories that the filter lets through and the caller may find.
 pub async fn visible_repositories(
     state: &AppState,
     caller: &Caller,
@@ -160,7 +154,7 @@ async fn visible_repositories_in(
     }
 }
 
-/// Leaves out of places in the queue what the caller may not find.
+/// Computes queue positions that count only repositories that the caller may find.
 pub async fn place(
     state: &AppState,
     caller: &Caller,
@@ -175,7 +169,6 @@ pub async fn place(
     Ok(())
 }
 
-/// One repository as the API shows it to a caller.
 async fn shown_to(
     state: &AppState,
     caller: &Caller,
@@ -185,15 +178,14 @@ async fn shown_to(
     shown_one(state, caller, repository).await
 }
 
-/// What a caller may find.
 pub fn may_find(state: &AppState, caller: &Caller) -> impl Fn(&aeterna_repo::Repository) -> bool {
     move |repository| {
         state.access.allows(caller, Action::SearchRepository, &resource_of(repository))
     }
 }
 
-/// Adds a repository and starts to index it. The same URL again answers with the one that exists, if the caller may
-/// find it.
+/// Adds a repository and starts to index it. For a known URL, returns the existing repository if
+/// the caller may find it.
 #[utoipa::path(post, path = "/api/v1/repos", tag = "repositories", request_body = AddRequest, responses(
     (status = 202, description = "It is being indexed", body = Repository),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
@@ -267,7 +259,7 @@ pub async fn change(
     queued(&state, &by.caller, repository.id).await
 }
 
-/// Removes a repository: searches no longer find it from the answer on.
+/// Removes a repository. Searches after the response no longer find it.
 #[utoipa::path(delete, path = "/api/v1/repos/{id}", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 204, description = "It is gone"),
@@ -332,7 +324,7 @@ pub async fn reindex(
     queued(&state, &by.caller, repository.id).await
 }
 
-/// The repository with the work that was just asked for.
+/// Returns the repository with the job that was just queued.
 pub async fn queued(
     state: &AppState,
     caller: &Caller,
@@ -365,7 +357,7 @@ pub async fn not_indexed(
     Ok(Json(NotIndexedList::of(files, limit).united(further, limit)))
 }
 
-/// Lists what happened to a repository, newest first.
+/// Lists the events of a repository, newest first.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/events", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), EventParameters), responses(
     (status = 200, body = EventList),

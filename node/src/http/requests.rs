@@ -29,7 +29,6 @@ use crate::api::problem::ProblemBody;
 use crate::api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
 use crate::cluster::Place;
 
-/// Which requests.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -38,9 +37,9 @@ pub struct RequestParameters {
     state: Option<String>,
     /// Only the caller's own.
     mine: Option<bool>,
-    /// `nextCursor` of the page before.
+    /// `nextCursor` of the previous page.
     cursor: Option<String>,
-    /// Requests of a page, 1 to 1000; default 100.
+    /// Requests per page, 1 to 1000; default 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<i64>,
 }
@@ -59,7 +58,7 @@ fn allows(state: &AppState, caller: &Caller, action: Action, request: &Stored) -
     state.access.allows(caller, action, &resource_of(request, &host_of(&request.url)))
 }
 
-/// The request with this id. One that the caller may not see is not there.
+/// Finds a request by id. One that the caller may not see is reported as missing.
 async fn visible(state: &AppState, caller: &Caller, id: &str) -> Result<Stored, Problem> {
     let id = Uuid::parse_str(id).map_err(|_| {
         Problem::parameter("id", "expected the id of a request, as `aeterna request list` shows it")
@@ -71,7 +70,6 @@ async fn visible(state: &AppState, caller: &Caller, id: &str) -> Result<Stored, 
         .ok_or_else(|| ManagerError::from(CatalogError::RequestNotFound { id }).into())
 }
 
-/// A request as the caller may see it, without its repository.
 fn shown(state: &AppState, caller: &Caller, request: Stored) -> RepositoryRequest {
     // The reason may tell of repositories that only some may find.
     let is_told =
@@ -84,7 +82,6 @@ fn shown(state: &AppState, caller: &Caller, request: Stored) -> RepositoryReques
     shown
 }
 
-/// A request with its repository, both as the caller may see them.
 async fn answer(
     state: &AppState,
     caller: &Caller,
@@ -145,7 +142,7 @@ pub async fn list(
     Ok(Json(RequestList { requests, next_cursor }))
 }
 
-/// Requests a repository. While a request for the same URL is pending, that one is the answer.
+/// Requests a repository. If a request for the same URL is pending, returns that one.
 #[utoipa::path(post, path = "/api/v1/requests", tag = "repositories", operation_id = "create_request", request_body = CreateRequest, responses(
     (status = 201, description = "It waits for a decision", body = RepositoryRequest),
     (status = 200, description = "It was requested before, and waits for a decision", body = RepositoryRequest),
@@ -198,7 +195,7 @@ pub async fn create(
     Ok((StatusCode::OK, Json(requested.request.into())))
 }
 
-/// Whoever may not add repositories learns no more of the server's folders than which have a repository.
+/// Callers who may not add repositories learn only whether a server folder has a repository.
 fn unusable(state: &AppState, caller: &Caller, error: ManagerError) -> Problem {
     let is_of_folder = matches!(error.code(), "not-a-git-repository" | "repository-not-readable");
     let tenant = Resource::Tenant(&caller.tenant);
@@ -226,7 +223,7 @@ pub async fn show(
     answer(&state, &caller, request).await
 }
 
-/// Makes a decision, if the caller may.
+/// Checks the caller's permission, and records a decision.
 async fn decide(
     state: &AppState,
     by: &By,
@@ -264,8 +261,8 @@ async fn decide(
     Ok(decided.map_err(ManagerError::from)?)
 }
 
-/// Approves a request, and has its repository added and indexed. The same decision again, by anyone, only tries
-/// again what could not be added.
+/// Approves a request, and adds and indexes its repository. A repeated approval only retries a
+/// failed addition.
 #[utoipa::path(post, path = "/api/v1/requests/{id}/approve", tag = "repositories", operation_id = "approve_request", request_body = Option<DecisionRequest>,
     params(("id" = String, Path, description = "Its id")), responses(
     (status = 200, description = "It is approved; without `added`, the repository follows as soon as a node can add it", body = RepositoryRequest),
@@ -312,7 +309,7 @@ pub async fn approve(
     Ok(answer(&state, &by.caller, request).await?.into_response())
 }
 
-/// The same approval for another node, which finds the decision made.
+/// Builds the same approval for another node, which finds the request already approved.
 fn again(request: &Stored) -> Result<Request, Problem> {
     let uri = format!("/api/v1/requests/{}/approve", request.id);
     let mut again = Request::new(Body::empty());

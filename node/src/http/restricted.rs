@@ -12,12 +12,12 @@ use aeterna_index::search::{Explain, Match, Output, Progress, Ranked, SearchResp
 
 use super::AppState;
 
-/// Whether the caller finds all repositories under any policies.
+/// Returns whether the caller finds all repositories under any policies.
 pub fn finds_everything(state: &AppState, caller: &Caller) -> bool {
     !state.access.is_on() || caller.sign_in == SignIn::AdministratorToken
 }
 
-/// Replaces the engine's numbers by that of the documents found.
+/// Replaces the engine's statistics by the number of documents found.
 pub fn restrict(response: &mut SearchResponse) {
     let found = response.counts.documents.value;
     if let Some(explain) = &mut response.explain {
@@ -26,7 +26,7 @@ pub fn restrict(response: &mut SearchResponse) {
     }
 }
 
-/// Hands results on, and tells how many there are in place of the engine's progress.
+/// Forwards results, and reports their number in place of the engine's progress.
 pub struct Restricted<'a> {
     output: &'a dyn Output,
     begun: AtomicBool,
@@ -34,7 +34,6 @@ pub struct Restricted<'a> {
 }
 
 impl<'a> Restricted<'a> {
-    /// With nothing sent yet.
     pub fn new(output: &'a dyn Output) -> Self {
         Self { output, begun: AtomicBool::new(false), sent: AtomicU64::new(0) }
     }

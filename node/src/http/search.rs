@@ -32,10 +32,10 @@ use crate::telemetry::Metrics;
 use crate::telemetry::request::{current, for_request};
 use crate::telemetry::traces;
 
-/// Searches that wait at most, of this node's clients and of other nodes.
+/// Maximum number of waiting searches, from clients and from other nodes.
 pub const MAX_WAITING: usize = 4096;
 
-/// Searches.
+/// Searches the repositories that the caller may find.
 #[utoipa::path(get, path = "/api/v1/search", tag = "search", params(SearchParameters), responses(
     (status = 200, body = SearchAnswer),
     (status = 400, description = "The query or a parameter is wrong", body = ProblemBody, content_type = "application/problem+json"),
@@ -51,7 +51,7 @@ pub async fn get_search(
     answer(&state, caller, parameters).await
 }
 
-/// Searches, with the parameters in a body: for long queries.
+/// Searches with the parameters in a body, which suits long queries.
 #[utoipa::path(post, path = "/api/v1/search", tag = "search", request_body = SearchParameters, responses(
     (status = 200, body = SearchAnswer),
     (status = 400, description = "The query or a parameter is wrong", body = ProblemBody, content_type = "application/problem+json"),
@@ -87,7 +87,7 @@ async fn answer(
     body.response(search).await
 }
 
-/// The engine's request, with every number checked against its limit.
+/// Builds the engine's request, and checks every number against its limit.
 pub fn request_of(
     state: &AppState,
     caller: &Caller,
@@ -125,14 +125,14 @@ pub fn request_of(
     })
 }
 
-/// What the engine knows a caller by.
+/// Returns the number that identifies a caller to the engine.
 pub fn number_of(caller: &Caller) -> u64 {
     let mut hasher = DefaultHasher::new();
     (&caller.tenant, &caller.principal).hash(&mut hasher);
     hasher.finish()
 }
 
-/// Checks what the parser cannot: its own limit is for the language, this one is the server's.
+/// Checks the server's limit on queries, which is separate from the parser's.
 pub fn check_query(query: &str, max_bytes: u64) -> Result<(), Problem> {
     if query.len() as u64 > max_bytes {
         return Err(Problem::new(
@@ -147,7 +147,7 @@ pub fn check_query(query: &str, max_bytes: u64) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Takes every language for one: whether it is does not matter for what is looked at here.
+/// Accepts every language name, for parses in which languages do not matter.
 pub struct AnyLanguage;
 
 impl LanguageNames for AnyLanguage {
@@ -160,7 +160,7 @@ impl LanguageNames for AnyLanguage {
     }
 }
 
-/// The time that the query itself asks for with `timeout:`.
+/// Returns the value of the query's `timeout:`.
 fn asked_time(query: &str) -> Option<Duration> {
     // This avoids a second parse of most queries.
     if !query.contains("timeout:") {
@@ -169,8 +169,8 @@ fn asked_time(query: &str) -> Option<Duration> {
     parse(query, &ParseOptions::new(&AnyLanguage)).ok()?.options.timeout
 }
 
-/// The engine takes `timeout:` up to the deadline it is given: that is the server's longest one for
-/// a query that says a time, and the usual one for others.
+/// Returns the maximum deadline for a query with `timeout:`, which the engine then shortens, and
+/// the default deadline for other queries.
 fn deadline_of(query: &str, config: &Config) -> Duration {
     Duration::from_secs(match asked_time(query) {
         Some(_) => config.max_search_timeout_seconds,
@@ -178,7 +178,7 @@ fn deadline_of(query: &str, config: &Config) -> Duration {
     })
 }
 
-/// Says that `timeout:` asked for more than there is.
+/// Returns an alert if `timeout:` exceeds the maximum.
 fn shortened(request: &SearchRequest) -> Option<Alert> {
     let longest = request.limits.deadline;
     asked_time(&request.query).filter(|asked| *asked > longest).map(|_| Alert {
@@ -198,8 +198,7 @@ fn within(name: &str, value: i64, low: u64, high: u64) -> Result<u64, Problem> {
     })
 }
 
-/// A search on a thread that may block. It ends when this is dropped, as it is with the connection
-/// that waits for it.
+/// A search on a blocking thread. Dropping it, as a closed connection does, cancels the search.
 pub struct Started<T> {
     task: JoinHandle<Result<T, Problem>>,
     cancel: Cancel,
@@ -207,13 +206,11 @@ pub struct Started<T> {
 }
 
 impl<T> Started<T> {
-    /// Waits for its end.
     pub async fn finish(mut self) -> Result<T, Problem> {
         (&mut self.task).await.unwrap_or_else(|error| Err(lost(&self.metrics, &error)))
     }
 }
 
-/// The problem of a search whose thread has panicked.
 fn lost(metrics: &Metrics, error: &JoinError) -> Problem {
     tracing::error!(%error, "a search ended without an answer");
     metrics.search_ended("failed");
@@ -228,7 +225,7 @@ impl<T> Drop for Started<T> {
     }
 }
 
-/// Starts a search and what makes its answer on a thread that may block: at once, or when fewer run.
+/// Runs a search on a blocking thread as soon as a slot is free.
 pub fn start<T: Send + 'static>(
     state: &Arc<AppState>,
     caller: Arc<Caller>,
@@ -266,7 +263,6 @@ pub fn start<T: Send + 'static>(
     Ok(Started { task, cancel, metrics: Arc::clone(&state.metrics) })
 }
 
-/// Waits for a permit, but no longer than that.
 pub async fn permit_of(
     state: &AppState,
     of: &Arc<Semaphore>,
@@ -276,7 +272,6 @@ pub async fn permit_of(
     timeout(longest, Arc::clone(of).acquire_owned()).await.ok()?.ok()
 }
 
-/// The problem of one search too many.
 fn busy(state: &AppState) -> Problem {
     state.metrics.search_ended("busy");
     Problem::too_many(format!(
@@ -286,7 +281,7 @@ fn busy(state: &AppState) -> Problem {
     ))
 }
 
-/// Searches documents of one kind.
+/// Searches documents of one kind, without counting the search in metrics or usage.
 pub fn of_one_kind(
     state: &Arc<AppState>,
     caller: &Caller,
@@ -302,7 +297,7 @@ pub fn of_one_kind(
     }
 }
 
-/// Searches: this node alone, or all of its cluster. The results go to the output.
+/// Searches this node or its cluster, sends the results to the output, and counts the search.
 pub fn search(
     state: &Arc<AppState>,
     caller: &Caller,

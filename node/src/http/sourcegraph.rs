@@ -41,16 +41,16 @@ use crate::api::search::{ResultType, SearchParameters, SearchResult};
 use crate::api::sourcegraph::{Alert, Filter, Found, LeftOut, Progress};
 use crate::api::{json as written, links};
 
-/// Matches returned where neither `count:` nor `display` says how many.
+/// Default number of matches, without `count:` and `display`.
 const MATCHES: u64 = 500;
-/// Values of each kind in a `filters` event.
+/// Maximum number of values of each kind in a `filters` event.
 const FILTERS: usize = 24;
-/// Time after which a silent stream is told to be alive.
+/// Interval of keep-alive messages.
 const SILENCE: Duration = Duration::from_secs(5);
-/// The title of alerts about queries that are not searched for.
+/// The title of alerts about refused queries.
 const REFUSED: &str = "Unable To Process Query";
 
-/// What a client asks for. Further parameters of Sourcegraph's only tune how it works, and are not read.
+/// Sourcegraph's other parameters only tune its engine, and are ignored.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct StreamParameters {
@@ -63,7 +63,7 @@ pub struct StreamParameters {
     /// Pattern type, in place of the version's: `keyword`, `standard`, `literal` or `regexp`.
     #[serde(default)]
     t: String,
-    /// Matches returned at most; those beyond are still counted.
+    /// Maximum number of matches to return; further ones are still counted.
     #[serde(default)]
     display: Option<i64>,
     /// `t` for matches in chunks, and not line by line.
@@ -144,10 +144,8 @@ async fn run(
     Ok(Sse::new(events).keep_alive(alive).into_response())
 }
 
-/// A search that is ready to start.
 struct Plan {
     request: SearchRequest,
-    /// Matches that are wanted.
     matches: u64,
     missing: Missing,
 }
@@ -180,7 +178,7 @@ fn event(name: &str, data: &impl Serialize) -> Event {
     Event::default().event(name).data(String::from_utf8_lossy(&written(data)))
 }
 
-/// What is told in place of results.
+/// Returns the events that report an error.
 fn failed(problem: &Problem) -> Vec<Event> {
     let told = match problem.status().is_client_error()
         && problem.status() != StatusCode::TOO_MANY_REQUESTS
@@ -199,18 +197,17 @@ struct Events {
     sent: Mutex<Sent>,
 }
 
-/// What was sent.
 #[derive(Default)]
 struct Sent {
     matches: u64,
-    /// Matches that may still be.
+    /// Number of matches that may still be sent.
     left: u64,
     repositories: BTreeMap<String, u64>,
     languages: BTreeMap<String, u64>,
 }
 
 impl Sent {
-    /// Takes note of a result, and returns it as far as it is sent.
+    /// Counts a result, and returns the part of it that is within the limit.
     fn add(&mut self, result: SearchResult, in_chunks: bool) -> Option<Found> {
         if self.left == 0 {
             return None;
@@ -292,7 +289,7 @@ impl Output for Events {
     }
 }
 
-/// The page of a result, from the server's root.
+/// Returns the path of a result's web page.
 fn page_of(result: &SearchResult) -> String {
     if result.kind == ResultType::Repository {
         return links::repository(&result.repository);
@@ -301,7 +298,7 @@ fn page_of(result: &SearchResult) -> String {
     links::path("file", &result.repository, &path, &result.commit)
 }
 
-/// Matches that were found. A file that its path or a qualifier alone selects counts as one.
+/// Counts matches. A file that only its path or a qualifier selects counts as one.
 fn matches_of(response: &SearchResponse) -> u64 {
     response.counts.matches.value.max(response.counts.documents.value)
 }
@@ -310,14 +307,14 @@ fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Advice on the query. Its rewrites are in this server's language, and are left out.
+/// Converts alerts. Their rewrites are dropped, as they are not in Sourcegraph's language.
 fn alert_of(response: &SearchResponse) -> Option<Alert> {
     let mut messages = response.alerts.iter().map(|alert| alert.message.as_str());
     let first = messages.next()?;
     Some(Alert::new(first, messages.collect::<Vec<_>>().join("\n")))
 }
 
-/// Why there may be more than was sent.
+/// Returns the reasons why results may be missing.
 fn left_out(response: &SearchResponse, sent: u64) -> Vec<LeftOut> {
     let mut all: Vec<LeftOut> = response
         .skipped

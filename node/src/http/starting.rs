@@ -16,7 +16,7 @@ use super::listener::Peer;
 use super::problem::{self, Problem};
 use crate::starting::Starting;
 
-/// Answers that the node lives and is not ready; everything else is refused with 503.
+/// Serves the liveness probe, and refuses everything else with 503.
 pub fn router(starting: Arc<Starting>, guarded: Guard) -> Router {
     Router::new()
         .route("/livez", get(live))
@@ -28,12 +28,10 @@ pub fn router(starting: Arc<Starting>, guarded: Guard) -> Router {
         .with_state(starting)
 }
 
-/// Answers that the process lives.
 pub(super) async fn live(State(starting): State<Arc<Starting>>) -> Json<Alive> {
     Json(Alive::since(starting.started, &starting.node))
 }
 
-/// Answers that the node is not ready, and why.
 pub(super) async fn refused(State(starting): State<Arc<Starting>>) -> Response {
     Problem::unavailable("not-ready", starting.reason()).into_response()
 }
@@ -45,7 +43,7 @@ async fn shutdown(
     stop_by(peer, &starting.stop).await
 }
 
-/// Writes the problem documents, and gives the answer its id.
+/// Adds problem documents and request ids to responses.
 pub(super) async fn finished(request: Request, next: Next) -> Response {
     let id = context::request_id(request.headers());
     context::with_id(problem::finish(next.run(request).await, &id), &id)

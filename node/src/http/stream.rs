@@ -25,9 +25,9 @@ use crate::api::problem::ProblemBody;
 use crate::api::result::write_result;
 use crate::api::search::{SearchAnswer, SearchParameters};
 
-/// Results of one `matches` event at most.
+/// Maximum number of results in an event.
 const BATCH: usize = 50;
-/// Bytes of its results, from which no other is added.
+/// An event takes no further result once it has this many bytes.
 const BATCH_BYTES: usize = 128 << 10;
 
 /// Searches, and answers as server-sent events while it searches: `progress`
@@ -69,13 +69,13 @@ struct Events {
 }
 
 impl Events {
-    /// Sends an event; it waits for the client.
+    /// Sends an event, and blocks while the client is slow.
     fn event(&self, name: &str, data: impl AsRef<str>) -> ControlFlow<()> {
         self.begun.store(true, Ordering::Relaxed);
         self.sender.send(Event::default().event(name).data(data))
     }
 
-    /// Sends what is told after the results.
+    /// Sends the events that follow the results.
     fn end(&self, mut answer: SearchAnswer) -> ControlFlow<()> {
         if let Some(facets) = answer.facets.take() {
             self.event("facets", text(&facets))?;

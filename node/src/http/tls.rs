@@ -27,39 +27,29 @@ const MAX_FILE_BYTES: u64 = 1 << 20;
 const PROTOCOLS: &[&[u8]] = &[b"h2", b"http/1.1"];
 const HTTP1: &[&[u8]] = &[b"http/1.1"];
 
-/// Why the API cannot speak TLS.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// One file is useless without the other.
     #[error("set both `http.tls_certificate` and `http.tls_key`, or neither")]
     OneFile,
-    /// A file cannot be read.
     #[error("cannot read {path}: {source}")]
     File {
-        /// The file.
         path: PathBuf,
-        /// The system's reason.
         source: io::Error,
     },
-    /// There is no certificate in the file.
     #[error("{0} has no valid PEM certificate")]
     NoCertificate(PathBuf),
-    /// There is no key in the file. What the parser says may quote the key, and is left out.
+    /// The parser's error is left out, as it may quote the key.
     #[error("{0} has no valid PEM private key; a key with a passphrase is not supported")]
     NoKey(PathBuf),
-    /// The files cannot be used together.
+    /// The certificate and the key do not work together.
     #[error("cannot use {certificate} with {key}: {source}")]
     Pair {
-        /// File of the certificate.
         certificate: PathBuf,
-        /// File of the key.
         key: PathBuf,
-        /// The reason.
         source: rustls::Error,
     },
 }
 
-/// TLS of a listener.
 pub struct Tls {
     files: Files,
     /// State of the files before they were first loaded.
@@ -71,10 +61,7 @@ pub struct Tls {
 }
 
 impl Tls {
-    /// With the certificate that the configuration names; `None` if it names none.
-    ///
-    /// # Errors
-    /// When the files cannot be used.
+    /// Loads the configured certificate; returns `None` if there is none.
     pub fn open(config: &Config) -> Result<Option<Self>, TlsError> {
         let files = match (&config.tls_certificate.0, &config.tls_key.0) {
             (Some(certificate), Some(key)) => {
@@ -102,10 +89,7 @@ impl Tls {
         Ok(Some(Self { files, first, provider, current, usual, http1_only }))
     }
 
-    /// Shakes hands with a client. This has no deadline of its own.
-    ///
-    /// # Errors
-    /// When the client goes away, or does not agree.
+    /// Performs the handshake. The caller must set a deadline.
     pub async fn accept(
         &self,
         stream: TcpStream,
@@ -115,7 +99,7 @@ impl Tls {
         acceptor.accept(stream).await
     }
 
-    /// Loads the files again whenever they change, for ever. Unusable ones change nothing.
+    /// Reloads the files whenever they change. Keeps the old certificate if they are unusable.
     pub async fn follow(self: Arc<Self>) {
         let mut loaded = self.first;
         let mut told = String::new();
@@ -137,7 +121,7 @@ impl Tls {
         }
     }
 
-    /// Loads the files unless they are as they were, and returns how they are now.
+    /// Reloads the files if they have changed, and returns their current state.
     fn refresh(&self, loaded: [FileState; 2]) -> Result<[FileState; 2], TlsError> {
         // Read the state before the files: if they change in between, the next check finds a
         // difference.
@@ -162,7 +146,7 @@ impl ResolvesServerCert for Current {
     }
 }
 
-/// By what a changed file is recognised: its time and size.
+/// The modification time and size of a file.
 type FileState = (SystemTime, u64);
 
 struct Files {
@@ -220,7 +204,7 @@ mod tests {
         generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap()
     }
 
-    /// The configuration that names files with these contents.
+    /// Writes the files, and returns a configuration that names them.
     fn configured(folder: &Path, certificate: &str, key: &str) -> Config {
         let mut config = Config::default();
         for (name, text, setting) in [
@@ -234,7 +218,7 @@ mod tests {
         config
     }
 
-    /// Shakes hands with itself, and returns the protocol that the client is told.
+    /// Performs a handshake in memory, and returns the negotiated protocol.
     async fn agreed(
         tls: &Tls,
         trusted: &Made<KeyPair>,

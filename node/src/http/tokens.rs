@@ -25,19 +25,19 @@ use super::repos::{NoParameters, limit_of};
 use crate::api::access::{CreatedToken, Me, Token, TokenList, TokenRequest};
 use crate::api::problem::ProblemBody;
 
-/// Days until a token expires at most.
+/// Maximum lifetime of a token.
 const MAX_DAYS: u32 = 36_500;
 
-/// Which tokens.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct TokenParameters {
-    /// Those of everyone in the tenant, which needs the action `ManageTokens`; only the caller's by default.
+    /// List the tokens of the whole tenant, which needs the action `ManageTokens`. Default: only
+    /// the caller's.
     all: Option<bool>,
-    /// `nextCursor` of the page before.
+    /// `nextCursor` of the previous page.
     cursor: Option<String>,
-    /// Tokens of a page, 1 to 1000; default 100.
+    /// Tokens per page, 1 to 1000; default 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<i64>,
 }
@@ -54,7 +54,6 @@ pub async fn me(
     Json(Me::from(&*caller))
 }
 
-/// Whether a caller manages the tokens of others.
 fn manages(state: &AppState, caller: &Caller) -> bool {
     state.access.allows(caller, Action::ManageTokens, &Resource::Tenant(&caller.tenant))
 }
@@ -98,7 +97,7 @@ fn id_of(text: &str) -> Result<Uuid, Problem> {
     })
 }
 
-/// Creates a token. Its secret is in this answer alone.
+/// Creates a token. Only this response contains its secret.
 #[utoipa::path(post, path = "/api/v1/tokens", tag = "access", operation_id = "create_token", request_body = TokenRequest, responses(
     (status = 201, body = CreatedToken),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
@@ -173,7 +172,7 @@ fn scope(name: &str) -> Result<Scope, Problem> {
     })
 }
 
-/// Whether a token would sign in someone else, or allow more than its creator may do.
+/// Returns whether a token would sign in someone else, or allow more than its creator may do.
 fn gives_more(caller: &Caller, new: &NewToken) -> bool {
     let exceeds = |scopes: &BTreeSet<Scope>| match &new.scopes {
         Some(new) => !new.is_subset(scopes),

@@ -40,12 +40,13 @@ use crate::api::zoekt::{
     Returned, ZoektError, ZoektOptions, ZoektReply, ZoektRequest, current, number_of, read,
 };
 
-/// `type:repo` of one query: each is a search of its own.
+/// Maximum number of `type:repo` terms in a query; each needs a search of its own.
 const MAX_REPOSITORY_SEARCHES: usize = 8;
-/// Repositories that are read at once to find those with an id.
+/// Page size for listing repositories to find them by Zoekt's ids.
 const LISTED_AT_ONCE: u32 = 1000;
 
-/// Searches as Zoekt's `/api/search` does, with a query in its language and whatever `Content-Type`.
+/// Searches as Zoekt's `/api/search` does, with a query in its language. Accepts any
+/// `Content-Type`.
 #[utoipa::path(post, path = "/api/search", tag = "zoekt", request_body = ZoektRequest, responses(
     (status = 200, body = ZoektReply),
     (status = 400, body = ZoektError),
@@ -61,11 +62,9 @@ pub async fn zoekt_search(
     answered(async { run(&by, &body_of(body)?).await }.await).await
 }
 
-/// On whose behalf a search is.
 pub struct Asker {
     state: Arc<AppState>,
     caller: Arc<Caller>,
-    /// The API for the caller.
     api: InProcess,
 }
 
@@ -102,7 +101,6 @@ async fn run(by: &Asker, body: &[u8]) -> Result<ZoektReply, Problem> {
     answer(by, query, asked.opts).await
 }
 
-/// Searches for a query, and answers with as much as the options ask for.
 async fn answer(by: &Asker, query: Query, options: ZoektOptions) -> Result<ZoektReply, Problem> {
     let Asker { state, caller, api } = by;
     let (request, missing) = plan(by, query, &options).await?;
@@ -122,7 +120,6 @@ pub struct Missing {
 }
 
 impl Missing {
-    /// Adds it to what a search left out.
     pub fn add_to(mut self, response: &mut SearchResponse) {
         response.complete &= self.is_complete;
         self.skipped.retain(|skipped| !response.skipped.contains(skipped));
@@ -130,7 +127,6 @@ impl Missing {
     }
 }
 
-/// The search for a query.
 async fn plan(
     by: &Asker,
     mut query: Query,
@@ -144,7 +140,8 @@ async fn plan(
     Ok((request, missing))
 }
 
-/// The whole files of results where the options ask for them. `bytes` are those read for the same answer.
+/// Reads the whole files of results if the options ask for them. `bytes` counts what was read for
+/// the same response.
 async fn whole_files(
     api: &InProcess,
     results: &[SearchResult],
@@ -157,7 +154,7 @@ async fn whole_files(
     }
 }
 
-/// Where each repository among results is fetched from, by its name.
+/// Returns the remote URL of each repository among the results, by name.
 async fn urls_of(
     state: &AppState,
     caller: &Caller,
@@ -177,7 +174,7 @@ async fn urls_of(
     Ok(urls)
 }
 
-/// Puts the repositories that they find in the place of all `type:repo`.
+/// Replaces each `type:repo` term by the repositories that it finds.
 pub async fn replace_repositories(
     state: &Arc<AppState>,
     caller: &Arc<Caller>,
@@ -205,7 +202,7 @@ fn refused(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail)
 }
 
-/// The search for a query in this server's language.
+/// Builds the request for a query in this server's language.
 fn request_for(state: &AppState, caller: &Caller, query: String) -> Result<SearchRequest, Problem> {
     // Zoekt's statistics are derived from the explanation.
     let parameters =
@@ -213,7 +210,7 @@ fn request_for(state: &AppState, caller: &Caller, query: String) -> Result<Searc
     request_of(state, caller, parameters)
 }
 
-/// What a query in this server's language finds, without any content.
+/// Runs a query in this server's language, and returns results without content.
 async fn found(
     state: &Arc<AppState>,
     caller: &Arc<Caller>,
@@ -223,7 +220,7 @@ async fn found(
     collected(state, caller, SearchRequest { chunks: false, ..request }).await
 }
 
-/// The answer to a search, with its results.
+/// Runs a search, and collects its results.
 async fn collected(
     state: &Arc<AppState>,
     caller: &Arc<Caller>,
@@ -238,7 +235,7 @@ async fn collected(
     .await
 }
 
-/// The names of the repositories with these of Zoekt's ids.
+/// Returns the names of the repositories with these Zoekt ids.
 async fn names_of(
     state: &AppState,
     caller: &Caller,
@@ -249,7 +246,7 @@ async fn names_of(
     Ok(wanted.into_iter().map(|repository| (id_of(&repository), repository.name)).collect())
 }
 
-/// The repositories that the caller may find and that are wanted, by name.
+/// Returns the repositories that pass the filter and that the caller may find, by name.
 async fn repositories_where(
     state: &AppState,
     caller: &Caller,

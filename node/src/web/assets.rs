@@ -9,7 +9,6 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::http::problem::Problem;
 
-/// A file that pages refer to.
 pub struct Asset {
     name: &'static str,
     kind: &'static str,
@@ -23,27 +22,24 @@ macro_rules! asset {
     };
 }
 
-/// The style sheet.
 pub static STYLE: LazyLock<Asset> = asset!("style.css", "text/css; charset=utf-8");
-/// The script.
 pub static SCRIPT: LazyLock<Asset> = asset!("app.js", "text/javascript; charset=utf-8");
-/// The icon.
 pub static ICON: LazyLock<Asset> = asset!("icon.svg", "image/svg+xml");
 
 impl Asset {
-    /// With a link that changes with the content, so that browsers may keep it.
+    /// The link contains a hash of the content, so that browsers may cache the file.
     fn new(name: &'static str, kind: &'static str, content: &'static str) -> Self {
         let link = format!("/assets/{name}?v={:x}", xxh3_64(content.as_bytes()));
         Self { name, kind, content, link }
     }
 
-    /// Its address.
     pub fn link(&self) -> &str {
         &self.link
     }
 }
 
-/// Sends a file. While nodes are updated, a page of one may ask another for a version that it does not have.
+/// Sends a file. During an upgrade, a page from one node may ask another node for a version that it
+/// lacks.
 pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem> {
     let all: [&Asset; 3] = [&STYLE, &SCRIPT, &ICON];
     let asset = all.into_iter().find(|asset| asset.name == name).ok_or_else(|| {

@@ -11,7 +11,6 @@ use crate::api::access::{AuditEntry, AuditList};
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// Which part of the log.
 #[derive(Debug, Default, Deserialize)]
 pub struct Wanted {
     cursor: Option<u64>,
@@ -24,7 +23,6 @@ struct AuditPage {
     pages: Pages,
 }
 
-/// Lists records, the oldest first.
 pub async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<Wanted>,

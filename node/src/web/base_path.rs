@@ -18,28 +18,28 @@ use url::Url;
 
 use crate::config::Config;
 
-/// Attributes with links, of which a tag has one. Quotes in the text of others are escaped.
+/// Attributes that hold links; a tag has at most one. Quotes in untrusted text are escaped, so it
+/// cannot match.
 const LINKS: [&[u8]; 3] = [b" href=\"", b" src=\"", b" action=\""];
 
-/// The path, such as `/search`: without a slash at its end.
+/// A path such as `/search`, without a trailing slash.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BasePath(Arc<str>);
 
 impl BasePath {
-    /// The one of `http.public_url`.
+    /// Returns the path of `http.public_url`.
     pub fn of(config: &Config) -> Option<Self> {
         let url = Url::parse(config.public_url.0.as_deref()?).ok()?;
         let path = url.path().trim_end_matches('/');
         path.starts_with('/').then(|| Self(path.into()))
     }
 
-    /// It as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Serves routes below the path too. A path that has a route is served as it is, since a proxy may have taken the
-    /// base path off.
+    /// Also serves the routes below the base path. Routes without it keep working, since a proxy
+    /// may have removed it.
     pub fn serve(self, routes: Router) -> Router {
         let (shortened, linked) = (self.clone(), self);
         let below = ServiceBuilder::new()
@@ -89,15 +89,15 @@ impl BasePath {
     }
 }
 
-/// Whether a link leads to a path of this host.
+/// Returns whether a link is an absolute path on this host.
 fn is_path(link: &[u8]) -> bool {
     link.starts_with(b"/") && !link.starts_with(b"//")
 }
 
-/// Puts the path before the links of a page, which comes in pieces.
+/// Prefixes the links of a streamed page with the base path.
 struct Links {
     path: BasePath,
-    /// A tag whose end is in the next piece.
+    /// A tag that continues in the next piece.
     begun: Vec<u8>,
 }
 

@@ -9,7 +9,6 @@ use super::visitor::Visitor;
 use crate::api::cluster::{ClusterStatus, Node, Shard, ShardList};
 use crate::http::problem::Problem;
 
-/// A node with its figures as people read them.
 struct ShownNode {
     about: Node,
     load: String,
@@ -24,7 +23,6 @@ struct ClusterPage {
     shards: Vec<(Shard, String)>,
 }
 
-/// Shows how the cluster is now.
 pub async fn show(visitor: Visitor) -> Result<Response, Problem> {
     let (mut status, ShardList { shards, .. }): (ClusterStatus, ShardList) =
         tokio::try_join!(visitor.get("/api/v1/cluster"), visitor.get("/api/v1/cluster/shards"))?;

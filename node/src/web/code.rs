@@ -8,15 +8,13 @@ use std::ops::Range;
 use super::frame::Html;
 use super::highlight::{Style, Styles};
 
-/// Lines of a file that a browser lays out together, once they come near the window.
+/// Lines per block. A browser lays out a block only when it comes near the viewport.
 const LINES_OF_BLOCK: usize = 200;
 
-/// A part of a text that a search has found.
+/// A match in a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mark {
-    /// Its bytes.
     pub range: Range<usize>,
-    /// Whether it is the name of a definition.
     pub is_definition: bool,
 }
 
@@ -25,14 +23,11 @@ pub struct Mark {
 pub struct Code<'a> {
     /// The text; bytes that are not UTF-8 are shown as U+FFFD.
     pub text: &'a [u8],
-    /// Colours.
     pub styles: &'a Styles,
-    /// Marks.
     pub marks: &'a [Mark],
 }
 
 impl Code<'_> {
-    /// Writes a part of the text.
     pub fn write(&self, part: Range<usize>, into: &mut Html) {
         let end = part.end.min(self.text.len());
         let mut at = part.start;
@@ -81,7 +76,7 @@ fn piece(text: &[u8], style: Option<Style>, mark: Option<&Mark>, into: &mut Html
     into.0.push_str(end);
 }
 
-/// Whether a character ends a line outside of code, or changes the order in which others are read.
+/// Returns whether a character could break a line or change the reading direction.
 fn is_hidden(character: char) -> bool {
     matches!(
         character,
@@ -97,7 +92,7 @@ fn is_hidden(character: char) -> bool {
     )
 }
 
-/// A text for an attribute or a title, where there is no markup: hidden characters have their names.
+/// Replaces hidden characters by their names, for attributes and titles, which allow no markup.
 pub fn plain(text: &str) -> Cow<'_, str> {
     if !text.contains(is_hidden) {
         return text.into();
@@ -109,8 +104,8 @@ pub fn plain(text: &str) -> Cow<'_, str> {
     text.chars().map(name).collect::<String>().into()
 }
 
-/// Writes a text so that it stays one: nothing in it is markup, ends the line that it is in, or changes the order in
-/// which characters are read. For the content of an element; attributes have [`plain`] text.
+/// Escapes text for the content of an element, including characters that break lines or change the
+/// reading direction. Attributes need [`plain`].
 pub fn escape(text: &str, into: &mut Html) {
     let mut from = 0;
     for (at, character) in text.char_indices() {
@@ -134,7 +129,7 @@ pub fn escape(text: &str, into: &mut Html) {
     into.0.push_str(&text[from..]);
 }
 
-/// A message of the API, whose backquotes stand around code.
+/// Renders an API message, with backquoted parts as code.
 pub fn message(text: &str) -> Html {
     let mut html = Html::default();
     let mut rest = text;
@@ -152,8 +147,7 @@ pub fn message(text: &str) -> Html {
     html
 }
 
-/// A whole file: blocks with the numbers of lines, each a link, beside the code; and before them what is given for each
-/// line, if anything is.
+/// Renders a whole file in blocks: the annotations in `beside`, linked line numbers, and the code.
 pub fn file(code: &Code<'_>, beside: &[Html]) -> Html {
     let mut page = Html(String::with_capacity(code.text.len() * 2));
     let mut starts = vec![0];
@@ -192,7 +186,7 @@ pub fn file(code: &Code<'_>, beside: &[Html]) -> Html {
     page
 }
 
-/// A short text with marks, such as a path.
+/// Renders a short text, such as a path, with its matches marked.
 pub fn marked(text: &[u8], marks: &[Mark]) -> Html {
     let mut html = Html::default();
     Code { text, styles: &Vec::new(), marks }.write(0..text.len(), &mut html);

@@ -6,9 +6,8 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use super::base_path::BasePath;
 use crate::config::Config;
 
-/// Carries a session.
 const SESSION: &str = "aeterna-session";
-/// Carries a sign-in at the provider that has not ended.
+/// Holds a pending sign-in at the identity provider.
 const SIGN_IN: &str = "aeterna-sign-in";
 
 /// Whether browsers reach the server over TLS.
@@ -16,8 +15,9 @@ pub fn is_secure(config: &Config) -> bool {
     config.behind_proxy || config.tls_certificate.0.is_some()
 }
 
-/// With the prefix, browsers take the cookie over TLS from this very host alone. Such a cookie is sent to the whole
-/// host, so below a path another prefix keeps it from the host's other servers.
+/// With the prefix, browsers accept the cookie only over TLS and from this exact host. Such a
+/// cookie goes to the whole host, so a server below a base path uses another prefix, to hide it
+/// from the host's other servers.
 fn full_name(config: &Config, name: &str) -> String {
     match BasePath::of(config) {
         _ if !is_secure(config) => name.to_owned(),
@@ -33,17 +33,15 @@ fn find<'h>(config: &Config, headers: &'h HeaderMap, name: &str) -> Option<&'h s
     pairs.find(|(of, _)| of.trim() == name).map(|(_, value)| value.trim())
 }
 
-/// The session that a request belongs to.
 pub fn session<'h>(config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
     find(config, headers, SESSION)
 }
 
-/// The sign-in that a callback belongs to.
 pub fn sign_in<'h>(config: &Config, headers: &'h HeaderMap) -> Option<&'h str> {
     find(config, headers, SIGN_IN)
 }
 
-/// Sets a cookie for so many seconds; 0 deletes it.
+/// Builds a cookie with a lifetime in seconds; 0 deletes it.
 fn set(config: &Config, name: &str, value: &str, seconds: i64) -> Option<HeaderValue> {
     let secure = if is_secure(config) { "; Secure" } else { "" };
     let name = full_name(config, name);
@@ -55,14 +53,14 @@ fn set(config: &Config, name: &str, value: &str, seconds: i64) -> Option<HeaderV
     HeaderValue::from_str(&text).ok()
 }
 
-/// Has a browser keep a session, or forget it where there is none.
+/// Sets the session cookie, or deletes it for `None`.
 pub fn keep_session(config: &Config, headers: &mut HeaderMap, value: Option<&str>) {
     let seconds = value.map_or(0, |_| aeterna_access::session::SESSION_TIME.whole_seconds());
     let cookie = set(config, SESSION, value.unwrap_or_default(), seconds);
     add(headers, cookie);
 }
 
-/// Has a browser keep a sign-in, or forget it where there is none.
+/// Sets the sign-in cookie, or deletes it for `None`.
 pub fn keep_sign_in(config: &Config, headers: &mut HeaderMap, value: Option<&str>) {
     let seconds = value.map_or(0, |_| aeterna_access::oidc::BROWSER_DEADLINE.whole_seconds());
     let cookie = set(config, SIGN_IN, value.unwrap_or_default(), seconds);

@@ -16,7 +16,7 @@ use crate::api::credentials::{
 };
 use crate::http::problem::Problem;
 
-/// The outcome of what was done last.
+/// The outcome of the last form submission.
 struct Outcome {
     is_good: bool,
     text: String,
@@ -39,7 +39,7 @@ impl Outcome {
 #[derive(Template)]
 #[template(path = "credentials.html")]
 struct CredentialsPage {
-    /// Each with the day that it expires on.
+    /// Each credential with its expiry date.
     credentials: Vec<(Credential, String)>,
     outcome: Option<Outcome>,
 }
@@ -55,12 +55,10 @@ async fn shown(visitor: &Visitor, outcome: Option<Outcome>) -> Result<Response, 
     page(&visitor.frame("Credentials").at("/credentials"), &shown)
 }
 
-/// Lists credentials.
 pub async fn list(visitor: Visitor) -> Result<Response, Problem> {
     shown(&visitor, None).await
 }
 
-/// A credential to add, whose secret the server encrypts.
 #[derive(Deserialize)]
 pub struct AddForm {
     prefix: String,
@@ -69,7 +67,6 @@ pub struct AddForm {
     secret: Secret,
 }
 
-/// Adds a credential.
 pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response, Problem> {
     let user = form.user.trim();
     let request = CredentialRequest {
@@ -82,22 +79,16 @@ pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response
     shown(&visitor, Some(Outcome::changed(&added, "Added"))).await
 }
 
-/// What to do with a credential.
 #[derive(Deserialize)]
 #[serde(tag = "do", rename_all = "lowercase")]
 pub enum Change {
-    /// Asks a remote whether it accepts it.
     Test,
-    /// Puts another secret in its place.
     Replace {
-        /// The secret.
         secret: Secret,
     },
-    /// Removes it.
     Remove,
 }
 
-/// Tests, replaces or removes a credential.
 pub async fn change(
     visitor: Visitor,
     Path(id): Path<String>,

@@ -19,7 +19,7 @@ struct ErrorPage<'a> {
     request_id: &'a str,
 }
 
-/// The outermost layer: shows the problems of everything that is no API.
+/// Renders the problems of all routes outside the API as error pages.
 pub async fn for_people(request: Request, next: Next) -> Response {
     let accepts_pages = request
         .headers()

@@ -9,17 +9,16 @@ use super::query::{Narrowed, filter, filters};
 use super::{filters, links, text};
 use crate::api::search::{Count, FacetValue, Relation, SearchAnswer};
 
-/// Values that are shown at once; the others unfold.
+/// Number of values that are visible before the list is unfolded.
 const SHOWN: usize = 8;
-/// Values that are on the page at all.
+/// Maximum number of values in a list.
 const MAX_LISTED: usize = 200;
 
-/// A list of values.
 pub struct Facet {
     name: &'static str,
     values: Vec<Value>,
     more: Vec<Value>,
-    /// All repositories of the results, where there are more than are listed.
+    /// Link to all repositories of the results, if not all are listed.
     all: Option<String>,
 }
 
@@ -29,20 +28,18 @@ struct Value {
     link: String,
 }
 
-/// What is beside the results.
 #[derive(Template)]
 #[template(path = "facets.html")]
 pub struct Facets {
-    /// All matches. A query may ask for no text at all.
+    /// `None` if the query searches for no text.
     matches: Option<String>,
-    /// All files.
     documents: String,
     facets: Vec<Facet>,
 }
 
 impl Facets {
-    /// Of the answer to a query that counts all. `states`: how many are in each. `others`: what there is of other kinds,
-    /// with its query.
+    /// `answer` must count all results. `states` has the counts by state, and `others` the counts
+    /// and queries for other kinds of documents.
     pub fn new(
         query: &str,
         answer: SearchAnswer,
@@ -117,7 +114,7 @@ impl Facets {
     }
 }
 
-/// Authors as their forge knows them: without an address.
+/// Removes the addresses from authors, which leaves their login names on the forge.
 fn logins(authors: Vec<FacetValue>) -> Vec<FacetValue> {
     let login = |author: FacetValue| {
         let name = author.value.split_once(" <").map_or(&*author.value, |(name, _)| name);
@@ -126,7 +123,7 @@ fn logins(authors: Vec<FacetValue>) -> Vec<FacetValue> {
     authors.into_iter().map(login).collect()
 }
 
-/// What a document is called, one and several.
+/// Returns the singular and the plural name of a kind of document.
 pub fn documents_of(about: About) -> (&'static str, &'static str) {
     match about {
         About::Code => ("file", "files"),

@@ -24,14 +24,13 @@ use crate::api::repos::{File, Repository, Tree};
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// Bytes of the largest file that is shown as a page.
+/// Maximum size of a file that is shown as a page.
 const MAX_SHOWN: usize = 8 << 20;
-/// Time to colour a file; it is shown without colours after that.
+/// Time limit for highlighting; after it, the file is shown without colours.
 const COLOUR_DEADLINE: Duration = Duration::from_millis(400);
-/// Branches of a menu.
+/// Maximum number of branches in a menu.
 const MAX_BRANCHES: usize = 200;
 
-/// Of which revision, or which page of a list.
 #[derive(Debug, Default, Deserialize)]
 pub struct Wanted {
     #[serde(default)]
@@ -39,7 +38,7 @@ pub struct Wanted {
     cursor: Option<String>,
 }
 
-/// Shows what an address below `/r/` names.
+/// Serves the pages below `/r/`.
 pub async fn get(
     visitor: Visitor,
     uri: Uri,
@@ -59,7 +58,7 @@ pub async fn get(
     }
 }
 
-/// An entry of a folder, or a folder on the way to a file.
+/// An entry of a folder, or a parent folder of a file.
 pub struct Step {
     pub name: String,
     pub link: String,
@@ -67,15 +66,10 @@ pub struct Step {
     pub size: String,
 }
 
-/// A folder's entries.
 pub struct Folder {
     pub entries: Vec<Step>,
 }
 
-/// The entries of a folder.
-///
-/// # Errors
-/// What the API answers.
 pub async fn listed(
     visitor: &Visitor,
     name: &str,
@@ -101,11 +95,11 @@ pub async fn listed(
     Ok(Folder { entries: entries.collect() })
 }
 
-/// The way from the repository to a path, and the other branches that may have it.
+/// The breadcrumbs of a path, and the menu of branches.
 pub struct Place {
     pub repository: String,
     pub link: String,
-    /// The folders above, with their pages.
+    /// The parent folders, with their links.
     pub above: Vec<(String, String)>,
     pub name: String,
     pub revision: String,
@@ -175,19 +169,19 @@ struct FilePage {
     path: String,
     about: Vec<String>,
     raw: String,
-    /// The file with the commits of its lines, or without them where they are shown.
+    /// The link that turns blame on or off.
     blame: String,
     has_origins: bool,
     history: String,
     permalink: String,
     code: Option<Html>,
-    /// Why there is no code.
+    /// The explanation that replaces the code of a file that cannot be shown.
     instead: &'static str,
     outline: Vec<Entry>,
     has_more: bool,
 }
 
-/// A revision that is gone, with a way to the file as it is.
+/// The page for a revision that is no longer indexed, with a link to the current file.
 #[derive(Template)]
 #[template(path = "revision.html")]
 struct RevisionPage<'a> {
@@ -196,7 +190,7 @@ struct RevisionPage<'a> {
     link: String,
 }
 
-/// Shows a file, with the commits of its lines or without.
+/// Shows a file, optionally with blame.
 async fn file(
     visitor: &Visitor,
     name: &str,
@@ -272,7 +266,7 @@ async fn file(
     page(&shown.place.frame(visitor), &shown)
 }
 
-/// The file's markup and its definitions, made on threads of their own.
+/// Builds the file's markup and outline on blocking threads.
 async fn made(
     language: Option<Language>,
     text: Vec<u8>,
@@ -297,7 +291,7 @@ async fn made(
     Ok((Some(code), outline.await.unwrap_or_default()))
 }
 
-/// Colours, unless they take too long. Should a grammar fail, the text is shown without them.
+/// Waits for the highlighting. If it takes too long or fails, the text gets no colours.
 async fn in_time(mut coloured: JoinHandle<Styles>, stop: &AtomicUsize) -> Styles {
     tokio::select! {
         styles = &mut coloured => return styles.unwrap_or_default(),
@@ -306,7 +300,7 @@ async fn in_time(mut coloured: JoinHandle<Styles>, stop: &AtomicUsize) -> Styles
     coloured.await.unwrap_or_default()
 }
 
-/// Sends a file as it is. Browsers show it as text, whatever it is.
+/// Sends the exact bytes of a file. Browsers always show them as plain text.
 async fn raw(
     visitor: &Visitor,
     name: &str,

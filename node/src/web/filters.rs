@@ -7,8 +7,8 @@ use askama::{Result, Values, filter_fn};
 use super::code::escape;
 use super::frame::Html;
 
-/// Text from a repository, such as the name of a file or branch: characters are marked that change the order in which it is
-/// read. For the content of an element, and not for attributes.
+/// Marks characters that change the reading direction in text from a repository, such as a file
+/// name. Suits the content of elements, not attributes.
 #[filter_fn]
 pub fn visible(text: &dyn Display, _: &dyn Values) -> Result<Html> {
     let mut html = Html::default();

@@ -14,11 +14,11 @@ use super::visitor::Visitor;
 use super::{assets, links};
 use crate::http::problem::Problem;
 
-/// Nothing but this server's own files: no inline script or style, and no frame around it.
+/// Allows only this server's own files: no inline scripts or styles, and no framing.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
      img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// Markup that was made here: texts in it are escaped already.
+/// Markup whose texts are already escaped.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Html(pub String);
 
@@ -39,40 +39,34 @@ impl askama::filters::HtmlSafe for Html {}
 /// A link of the main menu.
 #[derive(Clone, Debug)]
 pub struct Link {
-    /// Where it leads.
     pub to: &'static str,
-    /// Its name.
     pub name: &'static str,
-    /// Whether the page is there.
+    /// Whether it leads to the current page.
     pub is_here: bool,
 }
 
-/// What surrounds a page.
+/// The header and menu around a page.
 #[derive(Clone, Debug, Default)]
 pub struct Frame {
-    /// Title of the page.
     pub title: String,
     /// The query in the search box.
     pub query: String,
-    /// Who has signed in.
     pub name: Option<String>,
-    /// The main menu.
     pub links: Vec<Link>,
-    /// Whether there is a search box.
     pub has_search: bool,
     /// Whether results appear on this page while a query is typed.
     pub is_search: bool,
-    /// Whether the page changes by itself.
+    /// Whether the page refreshes itself.
     pub is_live: bool,
 }
 
 impl Frame {
-    /// Without a menu and a search box: for who has not signed in.
+    /// Returns a frame without menu and search box, for visitors who have not signed in.
     pub fn alone(title: &str) -> Self {
         Self { title: title.to_owned(), ..Self::default() }
     }
 
-    /// On the page that the menu's link leads to.
+    /// Marks the menu's link to the current page.
     pub fn at(mut self, page: &str) -> Self {
         for link in &mut self.links {
             link.is_here = link.to == page;
@@ -80,14 +74,13 @@ impl Frame {
         self
     }
 
-    /// For a page whose content changes.
     pub fn live(self, is_live: bool) -> Self {
         Self { is_live, ..self }
     }
 }
 
 impl Visitor {
-    /// The frame of a page with this title, with a menu of what the visitor may do.
+    /// Returns a frame whose menu has only what the visitor may do.
     pub fn frame(&self, title: &str) -> Frame {
         let signs_in = self.has_sign_in();
         let all = [
@@ -121,10 +114,6 @@ struct Layout<'a, T: Template> {
     icon: &'static str,
 }
 
-/// A page as text.
-///
-/// # Errors
-/// None that a page can cause.
 pub fn render(frame: &Frame, content: &impl Template) -> Result<String, Problem> {
     let [style, script, icon] = [&assets::STYLE, &assets::SCRIPT, &assets::ICON];
     let layout =
@@ -132,10 +121,6 @@ pub fn render(frame: &Frame, content: &impl Template) -> Result<String, Problem>
     layout.render().map_err(unrendered)
 }
 
-/// A part of a page as text.
-///
-/// # Errors
-/// None that a page can cause.
 pub fn render_part(content: &impl Template) -> Result<String, Problem> {
     content.render().map_err(unrendered)
 }
@@ -145,18 +130,10 @@ fn unrendered(error: askama::Error) -> Problem {
     Problem::internal()
 }
 
-/// A page.
-///
-/// # Errors
-/// As [`render`].
 pub fn page(frame: &Frame, content: &impl Template) -> Result<Response, Problem> {
     page_with_status(StatusCode::OK, frame, content)
 }
 
-/// A page with another status than 200.
-///
-/// # Errors
-/// As [`render`].
 pub fn page_with_status(
     status: StatusCode,
     frame: &Frame,
@@ -165,7 +142,7 @@ pub fn page_with_status(
     Ok((status, html(render(frame, content)?)).into_response())
 }
 
-/// An answer in HTML, with what keeps it harmless.
+/// Builds an HTML response with the security headers.
 pub fn html(body: impl IntoResponse) -> Response {
     let mut response = body.into_response();
     let headers = response.headers_mut();
@@ -182,7 +159,6 @@ pub fn html(body: impl IntoResponse) -> Response {
     response
 }
 
-/// Fields of a form that was sent.
 pub struct Form<T>(pub T);
 
 impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Form<T> {
@@ -198,17 +174,16 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Form<T> {
     }
 }
 
-/// Steps from one page of a list to the next.
+/// The pagination links of a list.
 #[derive(Clone, Debug, Default)]
 pub struct Pages {
-    /// The first page, where this is another.
+    /// `None` on the first page.
     pub first: Option<String>,
-    /// The next one.
     pub next: Option<String>,
 }
 
 impl Pages {
-    /// Of a list at this address, which has parameters or not.
+    /// `list` is the URL of the first page, with or without parameters.
     pub fn new(list: &str, cursor: Option<&str>, next: Option<&str>) -> Self {
         Self {
             first: cursor.map(|_| list.to_owned()),

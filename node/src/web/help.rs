@@ -14,7 +14,7 @@ use super::visitor::Visitor;
 use crate::help::{self, Page};
 use crate::http::problem::Problem;
 
-/// Files that no server has.
+/// Base URL for links to files that are not compiled in.
 const REPOSITORY: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/");
 
 #[derive(Template)]
@@ -23,7 +23,6 @@ struct HelpPage {
     text: Html,
 }
 
-/// Shows a page.
 pub async fn page(visitor: Visitor, Path(name): Path<String>) -> Result<Response, Problem> {
     let page = help::page(&name).ok_or_else(|| {
         let detail = "there is no such page; `/help` lists all pages";
@@ -60,8 +59,8 @@ fn html_of(page: &Page) -> String {
     text
 }
 
-/// What links to each heading end with, by GitHub's rule: lower case, without punctuation, with hyphens for spaces, and with
-/// a number where there are several.
+/// Returns the anchor of each heading by GitHub's rule: lower case, without punctuation, with
+/// hyphens for spaces, and with a number for repeats.
 fn anchors(events: &[Event<'_>]) -> Vec<String> {
     let mut anchors = Vec::new();
     let mut known = BTreeSet::new();
@@ -85,7 +84,7 @@ fn anchors(events: &[Event<'_>]) -> Vec<String> {
     anchors
 }
 
-/// Where a link of a page leads: to a page of this server, or else to the repository or another site.
+/// Resolves a link to a page of this server, a file in the source repository, or another site.
 fn target(page: &Page, link: &str) -> String {
     let here = Url::parse(&format!("{REPOSITORY}docs/{}.md", page.name));
     let Ok(url) = here.and_then(|here| here.join(link)) else { return link.to_owned() };

@@ -12,10 +12,9 @@ use crate::api::history::{Commit, FileBlame, FileHistory};
 use crate::api::repos::Repository;
 use crate::http::problem::Problem;
 
-/// Characters of an author beside the lines.
+/// Maximum number of characters of an author's name in the blame column.
 const AUTHOR_LENGTH: usize = 18;
 
-/// A commit as the list shows it.
 struct Row {
     id: String,
     short: String,
@@ -40,17 +39,13 @@ impl From<Commit> for Row {
 #[template(path = "history.html")]
 struct HistoryPage {
     place: Place,
-    /// The file's page.
+    /// Link to the file's page.
     file: String,
     commits: Vec<Row>,
     is_cut_off: bool,
     pages: Pages,
 }
 
-/// Lists the commits that changed a file.
-///
-/// # Errors
-/// What the API answers.
 pub async fn history(
     visitor: &Visitor,
     name: &str,
@@ -75,10 +70,8 @@ pub async fn history(
     page(&shown.place.frame(visitor), &shown)
 }
 
-/// What stands beside each line: who wrote it and when, where that is another commit than that of the line before.
-///
-/// # Errors
-/// What the API answers.
+/// Returns the blame column: the author and date of each line whose commit differs from that of the
+/// previous line.
 pub async fn origins(
     visitor: &Visitor,
     name: &str,
@@ -110,7 +103,6 @@ fn origin(commit: &Commit) -> Html {
     html
 }
 
-/// An author without the address.
 fn name_of(author: &str) -> &str {
     match author.split_once(" <") {
         Some((name, _)) if !name.is_empty() => name,

@@ -6,12 +6,11 @@ use crate::api::bytes_of;
 use crate::api::links::SEPARATOR;
 pub use crate::api::links::{api, api_path, path, repository, value};
 
-/// Results of a query.
 pub fn search(query: &str) -> String {
     format!("/search?q={}", value(query))
 }
 
-/// Sign-in, and from there to a page.
+/// Links to the sign-in, which then returns to `page`.
 pub fn sign_in(page: &str) -> String {
     match page {
         "/" => "/sign-in".to_owned(),
@@ -19,7 +18,7 @@ pub fn sign_in(page: &str) -> String {
     }
 }
 
-/// A page of a list, whose address has parameters or not.
+/// Adds a cursor to the URL of a list.
 pub fn page_of(list: &str, cursor: Option<&str>) -> String {
     let separator = if list.contains('?') { '&' } else { '?' };
     match cursor {
@@ -28,35 +27,33 @@ pub fn page_of(list: &str, cursor: Option<&str>) -> String {
     }
 }
 
-/// A page of a repository, such as `events`.
+/// Links to a tab of a repository, such as `events`.
 pub fn part_of(name: &str, part: &str) -> String {
     format!("{}{SEPARATOR}{part}", repository(name))
 }
 
-/// A page of a forge, which is the web's alone.
+/// Accepts only HTTP and HTTPS URLs, since the URL comes from a forge.
 pub fn forge(url: &str) -> String {
     let is_web = url.starts_with("https://") || url.starts_with("http://");
     if is_web { url.to_owned() } else { "/".to_owned() }
 }
 
-/// The bytes of a path in an answer of the API.
 pub fn bytes(path: &str, base64: Option<&str>) -> Vec<u8> {
     bytes_of(path, base64)
 }
 
-/// What the path of a page below `/r/` names.
+/// The parsed path of a page below `/r/`.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Target {
-    /// Name of the repository.
     pub name: String,
-    /// Which page; empty for the overview.
+    /// The kind of page; empty for the overview.
     pub part: String,
-    /// The bytes behind it.
+    /// The path in the repository.
     pub path: Vec<u8>,
 }
 
 impl Target {
-    /// Reads the path of a URL. `None` for one that names no repository.
+    /// Parses the path of a URL. Returns `None` if it names no repository.
     pub fn read(path: &str) -> Option<Self> {
         let path = path.strip_prefix("/r/")?;
         let (name, rest) = path.split_once(SEPARATOR).unwrap_or((path, ""));

@@ -46,7 +46,7 @@ use self::visitor::Entrance;
 use crate::http::{self, AppState};
 use crate::mcp;
 
-/// The API, the pages, and the tools for coding agents.
+/// Returns the routes of the API, the pages and the MCP server.
 pub fn router(state: Arc<AppState>) -> Router {
     let path = BasePath::of(&state.config);
     let shared = Arc::clone(&state);

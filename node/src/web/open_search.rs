@@ -12,7 +12,7 @@ use super::sign_in::public_url;
 use crate::http::AppState;
 use crate::http::problem::Problem;
 
-/// Where it is; the head of each page has a link to it.
+/// The head of each page links to this path.
 pub const PATH: &str = "/opensearch.xml";
 
 #[derive(Template)]
@@ -21,7 +21,7 @@ struct Description<'a> {
     server: &'a str,
 }
 
-/// Describes the search with absolute URLs, as the format wants them.
+/// The format requires absolute URLs.
 pub async fn description(
     State(state): State<Arc<AppState>>,
     headers: HeaderMap,

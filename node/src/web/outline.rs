@@ -3,25 +3,22 @@
 use aeterna_index::languages::Language;
 use aeterna_index::symbols::{Extractor, Limits, SymbolKind};
 
-/// Definitions that are listed.
+/// Maximum number of definitions in an outline.
 const MAX_LISTED: usize = 2_000;
-/// Bytes of the largest file whose definitions are listed.
+/// Maximum size of a file that gets an outline.
 const MAX_BYTES: usize = 4 << 20;
 
-/// A definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Its name.
     pub name: String,
-    /// What it is, such as `function`.
     pub kind: &'static str,
-    /// How many others it is in, 3 at most.
+    /// Nesting depth, at most 3.
     pub depth: usize,
-    /// Line of its name, from 1.
+    /// 1-based line of the name.
     pub line: usize,
 }
 
-/// The definitions of a text, and whether there are more.
+/// Returns the definitions in a text, and whether some were left out.
 pub fn of(language: Option<Language>, text: &[u8]) -> (Vec<Entry>, bool) {
     let Some(language) = language.filter(|_| text.len() <= MAX_BYTES) else {
         return (Vec::new(), false);

@@ -11,7 +11,7 @@ use crate::api::access::{Policies, PolicyVersion, PolicyVersionList};
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// Which version; the newest when missing.
+/// Without a version, the newest is shown.
 #[derive(Debug, Default, Deserialize)]
 pub struct Wanted {
     version: Option<u64>,
@@ -24,7 +24,6 @@ struct PoliciesPage {
     versions: Vec<(PolicyVersion, String)>,
 }
 
-/// Shows policies.
 pub async fn show(
     visitor: Visitor,
     Parameters(wanted): Parameters<Wanted>,

@@ -6,7 +6,7 @@ use aeterna_index::query::{AlertCode, ParseOptions, Query, parse};
 
 use crate::http::search::AnyLanguage;
 
-/// Qualifiers that can be taken out of a query by a click.
+/// Qualifiers that a click can remove from a query.
 const FILTERS: &[&str] = &[
     "repo", "r", "org", "user", "lang", "language", "l", "path", "file", "f", "rev", "branch", "b",
     "author", "updated", "before", "after", "type", "select", "is", "archived", "fork", "license",
@@ -16,9 +16,7 @@ const FILTERS: &[&str] = &[
 /// A filter of a query, and the query without it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Filter {
-    /// As written.
     pub text: String,
-    /// What is left.
     pub without: String,
 }
 
@@ -33,12 +31,11 @@ fn rewrite(query: &Query, code: AlertCode) -> Option<String> {
 /// A query to which filters can be added.
 pub struct Narrowed {
     query: String,
-    /// Whether its top is an `OR`, of which a filter would restrict one side.
+    /// Whether the query is an `OR`, so that an appended filter would restrict only one side.
     is_or: bool,
 }
 
 impl Narrowed {
-    /// Of this query.
     pub fn new(query: &str) -> Self {
         let literal = understood(query).and_then(|query| rewrite(&query, AlertCode::LiteralQuery));
         let query = literal.unwrap_or_else(|| query.trim().to_owned());
@@ -47,7 +44,7 @@ impl Narrowed {
         Self { query, is_or }
     }
 
-    /// The query with one more filter.
+    /// Returns the query with one more filter.
     pub fn with(&self, filter: &str) -> String {
         let simple = format!("{} {filter}", self.query);
         let grouped =
@@ -57,7 +54,7 @@ impl Narrowed {
     }
 }
 
-/// A qualifier with a value, in quotes where it needs them.
+/// Writes a qualifier, and quotes its value if necessary.
 pub fn filter(name: &str, value: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "+#._-/".contains(c);
     if value.chars().all(is_plain) && !value.starts_with('/') {
@@ -66,7 +63,7 @@ pub fn filter(name: &str, value: &str) -> String {
     format!("{name}:\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// The filters that hold for the whole query, as far as they can be taken out of it.
+/// Returns the removable filters that apply to the whole query.
 pub fn filters(query: &str) -> Vec<Filter> {
     let words = words(query);
     if words.iter().any(|word| &query[word.clone()] == "OR") {
@@ -89,7 +86,7 @@ pub fn filters(query: &str) -> Vec<Filter> {
         .collect()
 }
 
-/// The words of a query: spaces in quotes and parentheses do not end one.
+/// Splits a query at spaces outside of quotes and parentheses.
 fn words(query: &str) -> Vec<Range<usize>> {
     let (mut words, mut start) = (Vec::new(), None);
     let (mut is_quoted, mut is_escaped, mut depth) = (false, false, 0_usize);
@@ -112,7 +109,7 @@ fn words(query: &str) -> Vec<Range<usize>> {
     words
 }
 
-/// What stands before, in and behind the bytes of a query that something is about.
+/// Splits a query into the texts before, in and after a byte range.
 pub fn parts(query: &str, start: u64, end: u64) -> [&str; 3] {
     let place = |at: u64| {
         let at = usize::try_from(at).unwrap_or(usize::MAX).min(query.len());

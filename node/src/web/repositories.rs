@@ -21,10 +21,9 @@ use crate::api::repos::{
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// Repositories, events or files of a page.
+/// Repositories, events or files per page.
 const LISTED: u32 = 100;
 
-/// Which repositories.
 #[derive(Debug, Default, Deserialize)]
 pub struct Wanted {
     #[serde(default)]
@@ -34,28 +33,26 @@ pub struct Wanted {
     cursor: Option<String>,
 }
 
-/// A repository as lists and its own pages show it.
+/// A repository, formatted for lists and for its own pages.
 pub struct Shown {
-    /// Its overview.
+    /// Link to its overview.
     pub link: String,
-    /// The repository.
     pub about: Repository,
-    /// Branches by their names, with their commits.
+    /// Branch names with their commits.
     pub branches: String,
-    /// When it was indexed, and how large it is.
+    /// Time and size of the last indexing.
     pub indexed: String,
-    /// Documents of all its branches.
+    /// Number of documents in all branches.
     pub files: String,
-    /// Bytes of its mirror.
+    /// Size of the mirror.
     pub size: String,
-    /// Its topics, with the search for other repositories that have them.
+    /// Topics, each with a link to the other repositories that have it.
     pub topics: Vec<(String, String)>,
-    /// How far the work on it is.
+    /// Progress of the running job.
     pub progress: Option<String>,
 }
 
 impl Shown {
-    /// Of what the API tells.
     pub fn new(about: Repository) -> Self {
         let progress = about.progress.map(|progress| {
             let done = match progress.percent {
@@ -84,12 +81,12 @@ impl Shown {
         }
     }
 
-    /// Whether it is in cold storage, or on its way there.
+    /// Returns whether it is archived or being archived.
     pub fn is_archived(&self) -> bool {
         matches!(&*self.about.state, "archiving" | "archived")
     }
 
-    /// Whether it changes without anyone's doing.
+    /// Returns whether its state will change without user action.
     pub fn is_busy(&self) -> bool {
         self.about.progress.is_some()
             || matches!(
@@ -109,7 +106,6 @@ struct ListPage {
     may_add: bool,
 }
 
-/// Lists repositories.
 pub async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<Wanted>,
@@ -133,7 +129,6 @@ pub async fn list(
     page(&frame, &ListPage { wanted, states, repositories, pages, may_add })
 }
 
-/// A repository to add.
 #[derive(Deserialize)]
 pub struct AddForm {
     url: String,
@@ -141,13 +136,12 @@ pub struct AddForm {
     branches: String,
 }
 
-/// The globs of a field, which has spaces or commas between them.
+/// Splits a form field at spaces and commas.
 fn globs_of(field: &str) -> Vec<String> {
     let globs = field.split([' ', ',']).filter(|one| !one.is_empty());
     globs.map(str::to_owned).collect()
 }
 
-/// Adds a repository and shows it.
 pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response, Problem> {
     let request = AddRequest {
         url: form.url.trim().to_owned(),
@@ -158,7 +152,6 @@ pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response
     Ok(Redirect::to(&links::repository(&added.name)).into_response())
 }
 
-/// Another name and other branches of a repository.
 #[derive(Deserialize)]
 struct SetForm {
     name: String,
@@ -166,7 +159,7 @@ struct SetForm {
     branches: String,
 }
 
-/// Has a repository fetched, indexed from scratch, archived, restored or pinned, or gives it a name and branches.
+/// Syncs, reindexes, archives, restores or pins a repository, or changes its name and branches.
 pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Response, Problem> {
     let target = Target::read(uri.path());
     let Target { name, part, .. } = target.ok_or_else(nothing)?;
@@ -189,7 +182,6 @@ pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Resp
     Ok(Redirect::to(&links::repository(&name)).into_response())
 }
 
-/// Says that nothing is at a path.
 pub fn nothing() -> Problem {
     Problem::new(StatusCode::NOT_FOUND, "not-found", "there is no such page")
 }
@@ -198,24 +190,23 @@ pub fn nothing() -> Problem {
 #[template(path = "repository.html")]
 struct Overview {
     shown: Shown,
-    /// The first page, `events` or `not-indexed`.
+    /// The overview, `events` or `not-indexed`.
     tab: &'static str,
     revisions: Vec<(String, String, String)>,
     folder: Option<super::files::Folder>,
     may_sync: bool,
     may_archive: bool,
     may_set: bool,
-    /// Globs of its branches, as the form takes them.
+    /// Branch globs, formatted for the form.
     globs: String,
     events: Vec<(String, Event)>,
     files: Vec<(NotIndexedFile, String)>,
     pages: Pages,
 }
 
-/// Branches that are listed; the others are in the menu of each file.
+/// Maximum number of listed branches; the others are in the menu of each file.
 const MAX_BRANCHES: usize = 100;
 
-/// Shows how a repository is, with its files.
 pub async fn overview(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
     let repository: Repository = visitor.get(&links::api(name, "")).await?;
     let folder = match repository.revisions.is_empty() || repository.state == "archived" {
@@ -227,7 +218,6 @@ pub async fn overview(visitor: &Visitor, name: &str) -> Result<Response, Problem
     overview.page(visitor)
 }
 
-/// Shows what happened to a repository.
 pub async fn events(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
     let repository: Repository = visitor.get(&links::api(name, "")).await?;
     let events = links::api(name, &format!("/events?limit={LISTED}"));
@@ -236,7 +226,6 @@ pub async fn events(visitor: &Visitor, name: &str) -> Result<Response, Problem> 
     Overview { events, ..Overview::new(visitor, repository, "events") }.page(visitor)
 }
 
-/// Lists the files that are not in the index, with the reasons.
 pub async fn not_indexed(
     visitor: &Visitor,
     name: &str,

@@ -17,7 +17,6 @@ use crate::http::problem::Problem;
 /// States that a list can be restricted to.
 const STATES: [&str; 4] = ["pending", "approved", "rejected", "cancelled"];
 
-/// Which requests.
 #[derive(Debug, Default, Deserialize)]
 pub struct Wanted {
     #[serde(default)]
@@ -25,7 +24,6 @@ pub struct Wanted {
     cursor: Option<String>,
 }
 
-/// A request as pages show it.
 struct Shown {
     about: RepositoryRequest,
     link: String,
@@ -56,7 +54,6 @@ struct ListPage {
     pages: Pages,
 }
 
-/// Lists requests, the newest first, with a form for another.
 pub async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<Wanted>,
@@ -74,14 +71,12 @@ pub async fn list(
     page(&frame, &ListPage { wanted, states: STATES, requests, pages })
 }
 
-/// A repository to request.
 #[derive(Deserialize)]
 pub struct RequestForm {
     url: String,
     reason: String,
 }
 
-/// Requests a repository and shows the request.
 pub async fn create(visitor: Visitor, Form(form): Form<RequestForm>) -> Result<Response, Problem> {
     let url = form.url.trim().to_owned();
     let request = CreateRequest { url, name: None, branches: Vec::new(), reason: form.reason };
@@ -98,7 +93,6 @@ struct RequestPage {
     is_own: bool,
 }
 
-/// Shows a request, with what the visitor may decide.
 pub async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
     let about: RepositoryRequest =
         visitor.get(&format!("/api/v1/requests/{}", links::value(&id))).await?;
@@ -110,7 +104,7 @@ pub async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, 
     page(&frame, &RequestPage { request: about.into(), may_approve, may_reject, is_own })
 }
 
-/// A decision; `decision` is the name of its button.
+/// `decision` is the name of the button that was pressed.
 #[derive(Deserialize)]
 pub struct DecisionForm {
     decision: String,
@@ -118,7 +112,6 @@ pub struct DecisionForm {
     comment: String,
 }
 
-/// Approves, rejects or cancels a request.
 pub async fn decide(
     visitor: Visitor,
     Path(id): Path<String>,

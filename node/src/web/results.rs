@@ -10,60 +10,53 @@ use super::{links, text};
 use crate::api::bytes_of;
 use crate::api::search::{Chunk, ForgePage, ResultType, SearchResult, Symbol};
 
-/// Chunks of a file that are shown at once; the others unfold.
+/// Chunks of a file that are visible before it is unfolded.
 const SHOWN_CHUNKS: usize = 4;
-/// Lines of a file that are shown at once, among other files.
+/// Lines of a file that are visible before it is unfolded, if the page has other files.
 const SHOWN_LINES: usize = 12;
-/// Lines of a page: few enough to be drawn with each key. Its files share them.
+/// Lines per page, shared by its files: few enough to render at each keystroke.
 const PAGE_LINES: usize = 360;
-/// Branches that are named of a file.
+/// Maximum number of branch names shown for a file.
 const SHOWN_BRANCHES: usize = 3;
 
-/// Results of one repository that follow each other in rank.
+/// Consecutive results from one repository.
 pub struct Group {
-    /// Name of the repository.
     pub repository: String,
-    /// Its page.
     pub link: String,
-    /// Its description on its forge, where repositories are asked for.
+    /// The description from the forge, in searches for repositories.
     pub description: Option<String>,
-    /// The files.
     pub files: Vec<Hit>,
 }
 
-/// A file with what was found in it.
 pub struct Hit {
-    /// The file's page, at its first match.
+    /// Link to the first match in the file.
     pub link: String,
-    /// Its path, with what was found in it.
+    /// The path, with its matches marked.
     pub path: Html,
     /// Language, number of matches and branches.
     pub about: Vec<String>,
-    /// The first matches.
+    /// The visible chunks.
     pub chunks: Vec<Vec<Line>>,
-    /// Further ones.
+    /// The folded chunks.
     pub more: Vec<Vec<Line>>,
-    /// Whether the file has further matches.
+    /// Whether the file has more lines than the page shows.
     pub is_cut: bool,
-    /// The search for them, where the page has other files, too.
+    /// Link to a search in this file alone, if the page has other files too.
     pub all: Option<String>,
 }
 
-/// A line of a file.
 pub struct Line {
-    /// Its number.
     pub number: u64,
-    /// Its place on the file's page.
+    /// Link to the line on the file's page.
     pub link: String,
-    /// What is in it.
     pub code: Html,
-    /// What is defined in it, where its name was found.
+    /// The kind of definition whose name matches in this line.
     pub defines: Option<String>,
-    /// Whether the line goes on.
+    /// Whether the line was truncated.
     pub is_cut: bool,
 }
 
-/// Puts the results of a query that are of the same repository together, in the order of their rank.
+/// Groups consecutive results by repository, in rank order.
 pub fn groups(query: &str, results: Vec<SearchResult>) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     let narrowed = (results.len() > 1).then(|| Narrowed::new(query));
@@ -87,7 +80,7 @@ pub fn groups(query: &str, results: Vec<SearchResult>) -> Vec<Group> {
     groups
 }
 
-/// A file with so many lines at most. `narrowed` is the query, if there are other files.
+/// Prepares a file with at most `most` lines. `narrowed` is the query if the page has other files.
 fn hit(result: &SearchResult, narrowed: Option<&Narrowed>, most: usize) -> Hit {
     let path = bytes_of(&result.path, result.path_base64.as_deref());
     let revision = result.branches.first().map_or("", String::as_str);
@@ -124,8 +117,8 @@ fn hit(result: &SearchResult, narrowed: Option<&Narrowed>, most: usize) -> Hit {
     }
 }
 
-/// The chunks of a file that are shown at once, those that unfold, and whether there are further ones. Definitions go first
-/// where not all have a place.
+/// Returns the visible chunks, the folded chunks, and whether some were left out. Definitions are
+/// preferred if not all fit.
 fn chosen(
     found: &[Chunk],
     is_alone: bool,
@@ -185,7 +178,7 @@ fn about_page(page: &ForgePage) -> Vec<String> {
     about
 }
 
-/// A definition whose lines are not in the answer.
+/// Makes a line for a definition whose content is not in the response.
 fn definition(symbol: &Symbol, page: &str) -> Line {
     let name = symbol.name.as_bytes();
     let mark = Mark { range: 0..name.len(), is_definition: true };
@@ -199,7 +192,7 @@ fn definition(symbol: &Symbol, page: &str) -> Line {
     }
 }
 
-/// The place of a line on the page of its file. Pages of a forge have none.
+/// Links to a line of a file. Pages on a forge have no line anchors.
 fn line_of(page: &str, number: u64) -> String {
     if page.starts_with('/') { format!("{page}#L{number}") } else { page.to_owned() }
 }
@@ -211,7 +204,7 @@ fn described(symbol: &Symbol) -> String {
     }
 }
 
-/// The first lines of a chunk, so many at most.
+/// Renders the first `most` lines of a chunk.
 fn lines(chunk: &Chunk, page: &str, language: &str, most: usize) -> Vec<Line> {
     let chunk = chunk.readable();
     let mut content = bytes_of(&chunk.content, chunk.content_base64.as_deref());

@@ -37,20 +37,19 @@ use crate::http::search::{request_of, search as run, start};
 
 /// Lines of context above and below a match.
 const CONTEXT: i64 = 1;
-/// Results of a page: few enough to be drawn with each key.
+/// Results per page: few enough to render at each keystroke.
 const RESULTS: i64 = 30;
-/// Results of a page at most, whatever `count:` says.
+/// Maximum number of results per page, whatever `count:` says.
 const MAX_RESULTS: usize = 200;
-/// Matches of a file that are on a page, at most.
+/// Maximum number of matches shown for a file.
 const MATCHES: usize = 100;
-/// Time for the counts beside the results. What was counted until then is told as "at least".
+/// Time limit for the facets. After it, their counts are lower bounds.
 const FACETS_DEADLINE: Duration = Duration::from_secs(2);
-/// Repositories that are named on a page without results.
+/// Maximum number of repositories listed on a page without results.
 const NAMED: u32 = 12;
-/// Where the template has its place for the counts.
+/// The template's placeholder for the facets.
 const PLACE: &str = "<!--facets-->";
 
-/// What to search for.
 #[derive(Debug, Default, Deserialize)]
 pub struct Search {
     #[serde(default)]
@@ -59,7 +58,7 @@ pub struct Search {
     part: Option<Part>,
 }
 
-/// A part of the page, for the script.
+/// A fragment of the page that the script requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Part {
@@ -67,10 +66,10 @@ enum Part {
     Facets,
 }
 
-/// Something to say about the query, with a better one.
+/// An alert or error about the query, with a suggested rewrite.
 struct Advice {
     message: Html,
-    /// The query before, at and behind what it is about.
+    /// The query before, in and after the range that it refers to.
     query: Option<[String; 3]>,
     rewrite: Option<(String, String)>,
 }
@@ -78,7 +77,6 @@ struct Advice {
 #[derive(Template)]
 #[template(path = "results.html")]
 struct Results {
-    /// What is wrong with the query.
     error: Option<Advice>,
     alerts: Vec<Advice>,
     skipped: Vec<Skipped>,
@@ -86,24 +84,23 @@ struct Results {
     total: String,
     groups: Vec<Group>,
     pages: Pages,
-    /// What to say where nothing was found.
     nothing: Option<Nothing>,
-    /// The query whose results these are, where the typed one finds nothing, with a link to it.
+    /// A link to the corrected query, and its text, if these are its results.
     corrected: Option<(String, String)>,
 }
 
-/// What leads on from an empty page.
+/// Suggestions for a page without results.
 struct Nothing {
-    /// How many documents of other kinds there are, with links to them.
+    /// Counts of matching documents of other kinds, with links.
     others: Vec<(String, String)>,
-    /// Queries without one of the filters, with links to them.
+    /// Queries without one of the filters, with links.
     fewer: Vec<(String, String)>,
-    /// What was searched for.
+    /// The name of the searched kind of document.
     document: &'static str,
     searched: Searched,
 }
 
-/// What there is to search.
+/// The repositories that can be searched.
 struct Searched {
     repositories: Vec<(String, String, String)>,
     has_more: bool,
@@ -120,18 +117,15 @@ struct Home {
 #[template(path = "help.html")]
 struct Help {}
 
-/// The first page.
 pub async fn home(visitor: Visitor) -> Result<Response, Problem> {
     let frame = Frame { is_search: true, ..visitor.frame("Search") };
     page(&frame, &Home { searched: searched(&visitor).await? })
 }
 
-/// Describes the query language.
 pub async fn help(visitor: Visitor) -> Result<Response, Problem> {
     page(&visitor.frame("Help").at("/help"), &Help {})
 }
 
-/// Shows what a query finds.
 pub async fn search(
     visitor: Visitor,
     Parameters(search): Parameters<Search>,
@@ -218,7 +212,7 @@ async fn counted(visitor: &Visitor, query: &str) -> Result<SearchAnswer, Problem
     answer(visitor, request).await
 }
 
-/// What a search of code would find of other kinds, and what one of all kinds has of each.
+/// Counts matches in other kinds of documents for a code search, and in each kind for `type:any`.
 async fn others(visitor: &Visitor, query: &str) -> Vec<(About, String, Count)> {
     if about(query) == About::Any {
         return of_any(visitor, query).await;
@@ -270,7 +264,7 @@ async fn states(visitor: &Visitor, query: &str) -> Vec<(&'static str, Count)> {
     found
 }
 
-/// Counts all results. Without them the page is still one.
+/// Renders the facets. After a failure they are left out, as the page works without them.
 async fn facets(visitor: &Visitor, query: &str) -> String {
     let rendered = async {
         let answer = counted(visitor, query).await?;
@@ -345,7 +339,6 @@ fn linked(query: &str) -> Vec<(Filter, String)> {
 }
 
 impl Results {
-    /// For a query that cannot be answered.
     fn refused(query: &str, problem: &Problem) -> Self {
         let body = problem.body();
         let about = Alert {
@@ -368,7 +361,6 @@ impl Results {
         }
     }
 
-    /// Whether there is something to count.
     fn has_facets(&self) -> bool {
         self.error.is_none() && !self.groups.is_empty() && self.corrected.is_none()
     }
@@ -382,7 +374,7 @@ impl Advice {
     }
 }
 
-/// The first repositories that the visitor may find.
+/// Lists the first repositories that the visitor may find.
 async fn searched(visitor: &Visitor) -> Result<Searched, Problem> {
     let filter = ListFilter {
         tenant: visitor.caller.tenant.clone(),

@@ -21,13 +21,12 @@ use crate::http::AppState;
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// Longest address that a sign-in leads back to; it is kept in a cookie.
+/// Maximum length of the URL to return to after a sign-in, which must fit in a cookie.
 const MAX_RETURN: usize = 2_000;
-/// Where the identity provider sends browsers back to.
+/// The redirect path for the identity provider.
 const CALLBACK: &str = "/auth/callback";
 const CLEAR_SITE_DATA: HeaderName = HeaderName::from_static("clear-site-data");
 
-/// Where to go after a sign-in.
 #[derive(Debug, Default, Deserialize)]
 pub struct Return {
     #[serde(default)]
@@ -44,14 +43,14 @@ struct SignInPage<'a> {
     failure: Option<String>,
 }
 
-/// What a browser keeps until the provider sends it back.
+/// The state that a cookie holds until the provider redirects the browser back.
 #[derive(Serialize, Deserialize)]
 struct Pending {
     sign_in: BrowserSignIn,
     to: String,
 }
 
-/// A page of this server; no other site, whatever a link says.
+/// Restricts a return URL to this server, to prevent open redirects.
 fn local(to: &str) -> &str {
     let is_path = to.starts_with('/') && !to.starts_with("//") && !to.contains(['\\', '\r', '\n']);
     // Browsers remove tabs from URLs, so `/<tab>/host` would lead to another site.
@@ -71,7 +70,6 @@ fn shown(state: &AppState, to: &str, failure: Option<(StatusCode, String)>) -> R
         .into_response()
 }
 
-/// Asks for a sign-in.
 pub async fn show(
     State(state): State<Arc<AppState>>,
     Parameters(Return { to }): Parameters<Return>,
@@ -82,7 +80,6 @@ pub async fn show(
     shown(&state, local(&to), None)
 }
 
-/// A token that was pasted.
 #[derive(Deserialize)]
 pub struct TokenForm {
     token: String,
@@ -128,7 +125,7 @@ fn failed(state: &AppState, to: &str, failure: &SignInFailure) -> Response {
     shown(state, to, Some((status, text)))
 }
 
-/// The URL of a page as browsers outside reach it.
+/// Returns the public URL of a page.
 pub fn public_url(state: &AppState, headers: &HeaderMap, page: &str) -> Result<Url, Problem> {
     let base = match &state.config.public_url.0 {
         Some(url) => url.trim_end_matches('/').to_owned(),
@@ -145,7 +142,7 @@ pub fn public_url(state: &AppState, headers: &HeaderMap, page: &str) -> Result<U
     })
 }
 
-/// Sends the browser to the identity provider.
+/// Redirects the browser to the identity provider.
 pub async fn start(
     State(state): State<Arc<AppState>>,
     Parameters(Return { to }): Parameters<Return>,
@@ -167,7 +164,7 @@ pub async fn start(
     }
 }
 
-/// Takes the browser back from the identity provider.
+/// Handles the identity provider's redirect.
 pub async fn finish(
     State(state): State<Arc<AppState>>,
     Parameters(callback): Parameters<Callback>,
@@ -199,7 +196,7 @@ fn refused(state: &AppState, to: &str, error: &SignInError) -> Response {
     shown(state, to, Some((status, error.to_string())))
 }
 
-/// Ends the session. Pages that the browser keeps for its way back go with it.
+/// Ends the session, and makes the browser clear its cached pages.
 pub async fn end(
     State(state): State<Arc<AppState>>,
     headers: HeaderMap,

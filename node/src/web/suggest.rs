@@ -14,10 +14,10 @@ use crate::api::search::SearchAnswer;
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// Suggestions at a time.
+/// Maximum number of suggestions.
 const MOST: usize = 8;
 
-/// Qualifiers, with what they restrict results to.
+/// Qualifiers with their descriptions.
 const QUALIFIERS: &[(&str, &str)] = &[
     ("repo:", "a repository, such as owner/name"),
     ("lang:", "a language"),
@@ -42,7 +42,7 @@ const QUALIFIERS: &[(&str, &str)] = &[
     ("created:", "issues by the time they were made, such as <30d"),
 ];
 
-/// Values that some qualifiers have.
+/// The values of qualifiers that have a fixed set.
 const VALUES: &[(&str, &[&str])] = &[
     ("type", &["file", "path", "repo", "symbol", "issue", "pr", "wiki"]),
     ("state", &["open", "closed", "merged", "draft"]),
@@ -54,7 +54,6 @@ const VALUES: &[(&str, &[&str])] = &[
     ("patterntype", &["literal", "regexp", "phrase"]),
 ];
 
-/// What is typed.
 #[derive(Debug, Deserialize)]
 pub struct Typed {
     /// The word up to the caret.
@@ -65,14 +64,12 @@ pub struct Typed {
     q: String,
 }
 
-/// A word to type instead.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub struct Suggestion {
     text: String,
     about: String,
 }
 
-/// Lists what the word may be meant to become.
 pub async fn suggest(
     visitor: Visitor,
     Parameters(typed): Parameters<Typed>,
@@ -113,7 +110,8 @@ fn fixed(name: &str, value: &str) -> Vec<(String, String)> {
     found.map(|one| ((*one).to_owned(), String::new())).collect()
 }
 
-/// Languages whose name or alias begins so, then those that have it within.
+/// Returns the languages whose name starts with `value` or that have it as an alias, then those
+/// whose name contains it.
 fn languages(value: &str) -> Vec<(String, String)> {
     let value = value.to_lowercase();
     let begins = |language: &Language| {
@@ -132,7 +130,7 @@ async fn repositories(visitor: &Visitor, value: &str) -> Result<Vec<(String, Str
     Ok(list.repositories.into_iter().map(|one| (one.name, one.state)).collect())
 }
 
-/// Branches and tags of the repository that the query names.
+/// Returns branches and tags of the repository that the query names.
 async fn branches(visitor: &Visitor, query: &str, value: &str) -> Vec<(String, String)> {
     let named = query.split_whitespace().find_map(|word| word.strip_prefix("repo:"));
     let Some(name) = named else { return Vec::new() };

@@ -2,7 +2,7 @@
 
 use crate::api::search::{Count, Relation};
 
-/// A number with commas between its thousands.
+/// Formats a number with commas between thousands.
 pub fn number(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() * 4 / 3);
@@ -15,7 +15,7 @@ pub fn number(number: u64) -> String {
     text
 }
 
-/// A count with its unit: `1 file`, `2,000+ files`.
+/// Formats a count with its unit: `1 file`, `2,000+ files`.
 pub fn counted(count: Count, one: &str, several: &str) -> String {
     let Count { value, relation } = count;
     let more = if relation == Relation::Gte { "+" } else { "" };
@@ -23,7 +23,6 @@ pub fn counted(count: Count, one: &str, several: &str) -> String {
     format!("{}{more} {unit}", number(value))
 }
 
-/// A size in bytes.
 pub fn size(bytes: u64) -> String {
     let mut size = bytes as f64;
     let mut units = ["kB", "MB", "GB", "TB"].into_iter();
@@ -39,7 +38,7 @@ pub fn size(bytes: u64) -> String {
     }
 }
 
-/// A time of the API to the minute.
+/// Shortens an RFC 3339 time to minutes.
 pub fn time(rfc3339: &str) -> String {
     match (rfc3339.get(..10), rfc3339.get(11..16)) {
         (Some(date), Some(minute)) => format!("{date} {minute}"),
@@ -47,7 +46,6 @@ pub fn time(rfc3339: &str) -> String {
     }
 }
 
-/// The first digits of a commit's id.
 pub fn commit(id: &str) -> &str {
     id.get(..10).unwrap_or(id)
 }

@@ -14,7 +14,6 @@ use crate::api::access::{CreatedToken, Token, TokenList, TokenRequest};
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// Which tokens.
 #[derive(Debug, Default, Deserialize)]
 pub struct Wanted {
     #[serde(default)]
@@ -22,7 +21,6 @@ pub struct Wanted {
     cursor: Option<String>,
 }
 
-/// A token as the list shows it.
 struct Shown {
     about: Token,
     roles: String,
@@ -55,7 +53,7 @@ struct TokensPage {
     all: bool,
     may_see_all: bool,
     pages: Pages,
-    /// A token that was made just now, shown this once.
+    /// The secret of a new token, which is shown only once.
     secret: Option<String>,
 }
 
@@ -75,7 +73,6 @@ async fn shown(
     page(&visitor.frame("Tokens").at("/tokens"), &shown)
 }
 
-/// Lists tokens.
 pub async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<Wanted>,
@@ -83,14 +80,12 @@ pub async fn list(
     shown(&visitor, wanted, None).await
 }
 
-/// A token to create for oneself.
 #[derive(Deserialize)]
 pub struct TokenForm {
     description: String,
     days: u32,
 }
 
-/// Creates a token and shows it.
 pub async fn create(visitor: Visitor, Form(form): Form<TokenForm>) -> Result<Response, Problem> {
     let request = TokenRequest {
         description: form.description,
@@ -105,7 +100,6 @@ pub async fn create(visitor: Visitor, Form(form): Form<TokenForm>) -> Result<Res
     Ok(response)
 }
 
-/// Revokes a token.
 pub async fn revoke(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
     visitor.act(Method::DELETE, &format!("/api/v1/tokens/{}", links::value(&id))).await?;
     Ok(Redirect::to("/tokens").into_response())

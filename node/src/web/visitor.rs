@@ -25,21 +25,17 @@ use crate::http::in_process::InProcess;
 use crate::http::problem::Problem;
 use crate::telemetry::request::current;
 
-/// What the pages are made with.
+/// The shared state of all pages.
 #[derive(Clone)]
 pub struct Entrance {
-    /// The API's routes.
     pub api: Router,
-    /// What they share.
     pub state: Arc<AppState>,
 }
 
-/// Who opens a page.
+/// The caller of a page, on whose behalf the page calls the API.
 #[derive(Clone)]
 pub struct Visitor {
-    /// The caller that all is asked for by.
     pub caller: Arc<Caller>,
-    /// What handlers share.
     pub state: Arc<AppState>,
     api: InProcess,
 }
@@ -53,7 +49,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Visitor {
     }
 }
 
-/// Finds the visitor by the session's cookie; without a session, the page follows the sign-in.
+/// Identifies the visitor by the session cookie. Without a session, redirects to the sign-in.
 pub async fn admit(
     State(Entrance { api, state }): State<Entrance>,
     mut request: Request,
@@ -85,18 +81,10 @@ pub async fn admit(
 }
 
 impl Visitor {
-    /// Asks the API for something.
-    ///
-    /// # Errors
-    /// What the API answers.
     pub async fn get<T: DeserializeOwned>(&self, uri: &str) -> Result<T, Problem> {
         read(&self.api.ask(Method::GET, uri, None).await?)
     }
 
-    /// Has the API do something with a body in JSON.
-    ///
-    /// # Errors
-    /// What the API answers.
     pub async fn post<T: DeserializeOwned>(
         &self,
         uri: &str,
@@ -105,10 +93,6 @@ impl Visitor {
         read(&self.api.ask(Method::POST, uri, Some(json(body))).await?)
     }
 
-    /// Has the API replace something by a body in JSON.
-    ///
-    /// # Errors
-    /// What the API answers.
     pub async fn put<T: DeserializeOwned>(
         &self,
         uri: &str,
@@ -117,10 +101,6 @@ impl Visitor {
         read(&self.api.ask(Method::PUT, uri, Some(json(body))).await?)
     }
 
-    /// Has the API change something as a body in JSON says.
-    ///
-    /// # Errors
-    /// What the API answers.
     pub async fn patch<T: DeserializeOwned>(
         &self,
         uri: &str,
@@ -129,15 +109,11 @@ impl Visitor {
         read(&self.api.ask(Method::PATCH, uri, Some(json(body))).await?)
     }
 
-    /// Has the API do something that needs no body, and tells nothing.
-    ///
-    /// # Errors
-    /// What the API answers.
+    /// Sends a request without a body, and ignores the body of the response.
     pub async fn act(&self, method: Method, uri: &str) -> Result<(), Problem> {
         self.api.ask(method, uri, None).await.map(drop)
     }
 
-    /// Whether the visitor may do this to the tenant or the cluster.
     pub fn may(&self, action: Action) -> bool {
         let resource = match action.resource() {
             ResourceKind::Cluster => Resource::Cluster,
@@ -146,7 +122,6 @@ impl Visitor {
         self.state.access.allows(&self.caller, action, &resource)
     }
 
-    /// Whether the visitor may do this to a repository.
     pub fn may_with(&self, action: Action, repository: &Repository) -> bool {
         let Ok(id) = Uuid::parse_str(&repository.id) else { return false };
         let resource = Resource::Repository(RepositoryAttributes {
@@ -163,7 +138,6 @@ impl Visitor {
         self.state.access.allows(&self.caller, action, &resource)
     }
 
-    /// Whether the visitor may make this decision on a request.
     pub fn may_decide(&self, action: Action, request: &RepositoryRequest) -> bool {
         let resource = Resource::Request(RequestAttributes {
             id: Uuid::parse_str(&request.id).ok(),
@@ -175,7 +149,6 @@ impl Visitor {
         self.state.access.allows(&self.caller, action, &resource)
     }
 
-    /// Whether people sign in.
     pub fn has_sign_in(&self) -> bool {
         self.state.access.is_on()
     }

@@ -9,17 +9,17 @@ macro_rules! words {
     ($($word:ident)*) => { &[$(stringify!($word)),*] };
 }
 
-/// How a language is written.
+/// The lexical rules of a family of languages.
 struct Lexicon {
     /// Linguist's names of its languages.
     names: &'static [&'static str],
-    /// What begins a comment that ends with its line.
+    /// Markers of line comments.
     comments: &'static [&'static str],
     /// Whether comments may stand between `/*` and `*/`.
     has_blocks: bool,
-    /// Characters around strings, which end on their line.
+    /// Delimiters of single-line strings.
     quotes: &'static [u8],
-    /// Whether `'` stands around a single character.
+    /// Whether `'` delimits a character literal.
     has_characters: bool,
     keywords: &'static [&'static str],
     types: &'static [&'static str],
@@ -27,7 +27,7 @@ struct Lexicon {
 
 const SLASHES: &[&str] = &["//"];
 const HASH: &[&str] = &["#"];
-/// Words that are values in one language or another.
+/// Words that are literal values in some language.
 const VALUES: &[&str] =
     &["true", "false", "null", "nil", "None", "True", "False", "NULL", "nullptr", "undefined"];
 /// Words that are keywords after `#`.
@@ -188,7 +188,8 @@ static LEXICONS: [Lexicon; 13] = [
     },
 ];
 
-/// The colours of a piece of a file in a language that linguist calls so; none for a language without a table.
+/// Highlights a piece of a file. `language` is Linguist's name; languages without a lexicon get no
+/// colours.
 pub fn colours(language: &str, text: &[u8]) -> Styles {
     let lexicon = LEXICONS.iter().find(|lexicon| lexicon.names.contains(&language));
     lexicon
@@ -200,7 +201,7 @@ struct Words<'a> {
     lexicon: &'a Lexicon,
     text: &'a [u8],
     at: usize,
-    /// The word before.
+    /// The previous word.
     previous: Range<usize>,
 }
 
@@ -223,7 +224,7 @@ impl Words<'_> {
         styles
     }
 
-    /// Passes over what begins here, and returns its colour.
+    /// Consumes the next token, and returns its colour.
     fn next(&mut self, first: u8) -> Option<Style> {
         let rest = &self.text[self.at..];
         let line = rest.iter().position(|byte| *byte == b'\n').unwrap_or(rest.len());
@@ -259,7 +260,7 @@ impl Words<'_> {
         style
     }
 
-    /// Whether a comment begins here that ends with its line.
+    /// Returns whether a line comment starts here.
     fn begins_comment(&self, rest: &[u8]) -> bool {
         let begins = |comment: &&str| rest.starts_with(comment.as_bytes());
         let is_comment = self.lexicon.comments.iter().any(begins);
@@ -301,12 +302,12 @@ fn is_of_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80
 }
 
-/// Whether there is a single character, whatever its length in UTF-8.
+/// Returns whether the text is a single UTF-8 character.
 fn is_character(text: &[u8]) -> bool {
     std::str::from_utf8(text).is_ok_and(|text| text.chars().count() == 1)
 }
 
-/// The place of the quote that ends the string at the beginning.
+/// Returns the position of the quote that closes the leading string.
 fn closing(text: &[u8], quote: u8) -> Option<usize> {
     let mut at = 1;
     while let Some(byte) = text.get(at) {
@@ -329,7 +330,7 @@ mod tests {
 
     use super::*;
 
-    /// Coloured words with the classes of their colours.
+    /// Returns the coloured words with their CSS classes.
     fn coloured(language: &str, text: &str) -> Vec<String> {
         let pieces = colours(language, text.as_bytes()).into_iter();
         pieces.map(|(range, style)| format!("{} {}", style.class(), &text[range])).collect()

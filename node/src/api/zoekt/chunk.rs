@@ -6,7 +6,8 @@ use super::{
 use crate::api::bytes_of;
 use crate::api::search::{Chunk, Span};
 
-/// The chunks that Zoekt makes of one: it leaves lines apart that, with their context, touch and do not overlap.
+/// Splits a chunk as Zoekt does: matches whose contexts touch without overlapping get separate
+/// chunks.
 pub(super) fn chunks_of(chunk: &Chunk, context: usize) -> Vec<ZoektChunk> {
     let mut first = whole(chunk);
     let starts = line_starts(&first.content.0);
@@ -68,7 +69,7 @@ pub(super) fn name_chunk(path: Vec<u8>, ranges: &[Span]) -> ZoektChunk {
 }
 
 impl ZoektChunk {
-    /// Takes the matches from this one on, and the lines from this one on, which begins at `start`.
+    /// Splits off the matches from `at` on, with their lines, which begin at `start`.
     fn split_off(&mut self, at: usize, line: u64, start: usize) -> Self {
         let ranges = self.ranges.split_off(at);
         let symbols = self.symbol_info.as_mut().map(|symbols| symbols.split_off(at));
@@ -88,7 +89,7 @@ impl ZoektChunk {
         }
     }
 
-    /// Keeps so many matches at most, and the lines up to the last of them with its context.
+    /// Keeps at most `most` matches, and the lines up to the context of the last one.
     pub(super) fn shorten(&mut self, most: usize) {
         let Some(last) = self.ranges.last().map(|range| range.end.line_number) else { return };
         self.ranges.truncate(most);

@@ -13,11 +13,11 @@ use super::number_of;
 use super::templates::templates;
 use crate::api::time_of;
 
-/// Go's time that was never set.
+/// The zero value of Go's `time.Time`.
 const NO_TIME: &str = "0001-01-01T00:00:00Z";
-/// `Field` of who wants a list.
+/// The value of `Field` that asks for a list.
 const AS_LIST: i64 = 0;
-/// `Field` of who wants a map.
+/// The value of `Field` that asks for a map.
 const AS_MAP: i64 = 2;
 
 /// What Zoekt's clients send to list repositories.
@@ -42,10 +42,7 @@ pub struct ZoektListOptions {
 }
 
 impl ZoektListOptions {
-    /// Whether `ReposMap` is wanted.
-    ///
-    /// # Errors
-    /// When it is neither.
+    /// Returns whether `ReposMap` is wanted. Fails for an unknown `Field`.
     pub fn wants_map(self) -> Result<bool, String> {
         match self.field {
             AS_LIST => Ok(false),
@@ -151,7 +148,7 @@ pub struct ZoektIndexMetadata {
 #[derive(Clone, Copy, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektRepoStats {
-    /// Of all alone.
+    /// Only set in the totals.
     repos: u64,
     shards: u64,
     documents: u64,

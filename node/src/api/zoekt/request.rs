@@ -21,8 +21,8 @@ pub struct ZoektRequest {
     pub opts: ZoektOptions,
 }
 
-/// Options of a search. Further ones of Zoekt's only tune how it works, and are not read. Numbers of 0 and less are
-/// those that are not given.
+/// Options of a search. Zoekt's other options only tune its engine, and are ignored. A number of 0
+/// or less means that the option is not set.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ZoektOptions {
@@ -55,10 +55,7 @@ pub struct ZoektOptions {
     pub chunk_matches: bool,
 }
 
-/// Reads a request as Go does: the first value of the text, names in any case.
-///
-/// # Errors
-/// What is wrong with it.
+/// Parses a request as Go does: only the first JSON value, with field names in any case.
 pub fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, serde_json::Error> {
     let mut values = serde_json::Deserializer::from_slice(body).into_iter();
     let wrong = |what: &str| <serde_json::Error as serde::de::Error>::custom(what);
@@ -69,7 +66,7 @@ pub fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, serde_json::Error> {
     }
 }
 
-/// The value with the names of its fields in lower case, and without those that are null.
+/// Converts field names to lower case, and removes null fields.
 fn folded(value: Value) -> Value {
     match value {
         Value::Object(fields) => fields

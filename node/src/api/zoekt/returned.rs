@@ -12,33 +12,31 @@ pub struct Returned {
     pub(super) options: ZoektOptions,
     /// Matches so far.
     pub(super) matches: usize,
-    /// Those of each repository.
+    /// Matches so far, by repository.
     of_repositories: HashMap<String, usize>,
 }
 
-/// A limit of the options: there is none at 0 and below.
+/// Converts a limit of the options; 0 and less mean no limit.
 fn limit(wanted: i64) -> usize {
     usize::try_from(wanted).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX)
 }
 
 impl Returned {
-    /// With no file yet.
     pub fn new(options: ZoektOptions) -> Self {
         Self { options, matches: 0, of_repositories: HashMap::new() }
     }
 
-    /// The options of the search.
     pub fn options(&self) -> &ZoektOptions {
         &self.options
     }
 
-    /// Whether no further file is returned.
+    /// Returns whether a limit is reached.
     pub fn is_full(&self) -> bool {
         self.options.estimate_doc_count
             || self.matches >= limit(self.options.max_match_display_count)
     }
 
-    /// The files of the next results; `contents` are whole files, where they are asked for.
+    /// Converts the next results. `contents` has their whole files, if these are requested.
     pub fn files(
         &mut self,
         results: Vec<SearchResult>,

@@ -24,10 +24,10 @@ use crate::http::in_process::{InProcess, Routes};
 use crate::http::problem::Problem;
 use crate::http::search::{search, start};
 
-/// Results where the query has no `count:`.
+/// Default number of results, without `count:`.
 const RESULTS: u64 = 30;
 
-/// A question in GraphQL.
+/// A GraphQL request.
 #[derive(Debug, Deserialize, ToSchema)]
 pub struct Question {
     /// The document.
@@ -45,7 +45,7 @@ pub struct Variables {
     query: Option<String>,
 }
 
-/// Answers what `src search` asks Sourcegraph's GraphQL API, and nothing else.
+/// Answers the GraphQL request of Sourcegraph's `src search`, and no other.
 #[utoipa::path(post, path = "/.api/graphql", tag = "sourcegraph", request_body = Question, responses(
     (status = 200, description = "`data`, or `errors`", body = Value),
 ))]
@@ -150,7 +150,7 @@ async fn run(
     }))
 }
 
-/// The answer to a query that cannot be searched for.
+/// Returns the response for a refused query.
 fn without_results(problem: &Problem) -> Value {
     json!({
         "results": [],
@@ -164,7 +164,7 @@ fn without_results(problem: &Problem) -> Value {
     })
 }
 
-/// Whether a document asks for `search` and at most `site` beside it.
+/// Returns whether a document selects only `search`, and optionally `site`.
 fn is_search(document: &str) -> bool {
     let (mut depth, mut is_fragment, mut fields) = (0_usize, false, Vec::new());
     let mut word = String::new();

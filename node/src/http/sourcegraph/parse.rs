@@ -8,10 +8,9 @@ use super::scan::{Parentheses, Token, tokens};
 use crate::http::zoekt::query::{Case, Pattern, Query, Scope, all_of, any_of, not};
 use crate::http::zoekt::regex;
 
-/// How deep groups and negations may be nested.
+/// Maximum nesting of groups and negations.
 const MAX_DEPTH: usize = 100;
 
-/// How patterns are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PatternType {
     /// Each word is a text of its own.
@@ -25,7 +24,6 @@ pub enum PatternType {
 }
 
 impl PatternType {
-    /// The type with this name.
     pub fn from_name(name: &str) -> Result<Self, String> {
         match name.to_ascii_lowercase().as_str() {
             "keyword" => Ok(Self::Keyword),
@@ -38,7 +36,7 @@ impl PatternType {
         }
     }
 
-    /// What the query itself says.
+    /// Returns the pattern type that the query names.
     fn of_query(query: &str) -> Result<Option<Self>, String> {
         let named = query.split_whitespace().find_map(|word| {
             let (name, value) = word.trim_matches(['(', ')']).split_once(':')?;
@@ -48,28 +46,22 @@ impl PatternType {
     }
 }
 
-/// How many results a query wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Count {
-    /// So many matches.
     Matches(u64),
-    /// All.
     All,
 }
 
-/// A query, understood.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Search {
-    /// What documents satisfy.
     pub query: Query,
     /// Options in this server's language, such as `type:symbol`.
     pub options: Vec<String>,
-    /// The value of `count:`.
     pub count: Option<Count>,
 }
 
 impl Search {
-    /// The query in this server's language, for so many documents at most.
+    /// Writes the query in this server's language, with a limit on documents.
     pub fn written(&self, documents: u64) -> String {
         let count = match self.count {
             Some(Count::All) => "count:all".to_owned(),
@@ -79,10 +71,7 @@ impl Search {
     }
 }
 
-/// Reads a query. `default` is for one that has no `patternType:`.
-///
-/// # Errors
-/// What is wrong with it, or cannot be searched for here.
+/// Parses a query; `default` applies without `patternType:`. An error is a message for the user.
 pub fn parse(input: &str, default: PatternType) -> Result<Search, String> {
     let kind = PatternType::of_query(input)?.unwrap_or(default);
     let mut read = tokens(input, kind, Parentheses::Group)?;
@@ -110,8 +99,8 @@ fn is_balanced(tokens: &[Token]) -> bool {
     open == 0
 }
 
-/// Takes out the qualifiers that apply to all alternatives: in `repo:x a or b lang:go` both do. Where some stand between
-/// patterns, or parentheses say what belongs together, each applies where it stands.
+/// Extracts the qualifiers that apply to all alternatives: in `repo:x a or b lang:go`, both do. If
+/// some stand between patterns, or the query has groups, each applies where it stands.
 fn around_alternatives(tokens: Vec<Token>) -> (Vec<Token>, Vec<Token>) {
     let is_pattern = |token: &Token| matches!(token, Token::Pattern { .. });
     let first = tokens.iter().position(is_pattern);
@@ -132,7 +121,7 @@ fn around_alternatives(tokens: Vec<Token>) -> (Vec<Token>, Vec<Token>) {
     (around, std::mem::take(&mut inner))
 }
 
-/// A run of patterns that are one.
+/// Adjacent patterns that form one pattern.
 #[derive(Default)]
 struct Run(Vec<(String, bool)>);
 
@@ -143,9 +132,9 @@ struct Reader {
     options: Vec<String>,
     count: Option<Count>,
     is_sensitive: bool,
-    /// Whether a revision is named: otherwise the default branch is searched.
+    /// Whether a revision is named; otherwise the default branch is searched.
     has_revision: bool,
-    /// Whether something is said about documents, and not about repositories alone.
+    /// Whether the query has a condition on documents, and not only on repositories.
     is_about_documents: bool,
 }
 
@@ -261,7 +250,7 @@ impl Reader {
 }
 
 impl Run {
-    /// What the patterns are together.
+    /// Joins the patterns.
     fn end(&mut self, kind: PatternType) -> Vec<Query> {
         let parts = std::mem::take(&mut self.0);
         let has_regex = parts.iter().any(|(_, is_regex)| *is_regex);
@@ -285,7 +274,6 @@ fn source(text: &str, is_regex: bool) -> String {
     if is_regex { text.to_owned() } else { regex::quoted(text) }
 }
 
-/// A text or a regular expression in some part of documents.
 pub fn pattern(scope: Scope, text: &str, is_regex: bool) -> Query {
     match text {
         "" => Query::All,

@@ -7,7 +7,7 @@ use crate::http::search::AnyLanguage;
 use crate::http::zoekt::query::{Query, Scope, all_of, any_of};
 use crate::http::zoekt::regex;
 
-/// The full name of each qualifier, and its other ones.
+/// The full name of each qualifier, with its aliases.
 const NAMES: [(&str, &[&str]); 27] = [
     ("after", &["since"]),
     ("archived", &[]),
@@ -38,26 +38,19 @@ const NAMES: [(&str, &[&str]); 27] = [
     ("max", &[]),
 ];
 
-/// Hosts that names of repositories begin with in Sourcegraph, and not always here.
+/// Hosts that Sourcegraph's repository names begin with, and names here may lack.
 const HOSTS: [&str; 3] = ["github.com/", "gitlab.com/", "bitbucket.org/"];
 
-/// What a qualifier does.
 pub enum Meaning {
-    /// It chooses repositories.
     OfRepositories(Query),
-    /// It chooses branches or tags.
     OfRevisions(Query),
-    /// It chooses documents.
     OfDocuments(Query),
     /// An option in this server's language.
     Option(String),
-    /// How many results are wanted.
     Count(Count),
-    /// Whether case matters.
     Case(bool),
 }
 
-/// The full name of a qualifier.
 pub fn name_of(name: &str) -> Option<&'static str> {
     let is_it = |other: &str| other.eq_ignore_ascii_case(name);
     let found =
@@ -65,10 +58,7 @@ pub fn name_of(name: &str) -> Option<&'static str> {
     found.map(|(full, _)| *full)
 }
 
-/// What a qualifier with this value does.
-///
-/// # Errors
-/// When it has no equivalent here.
+/// Translates a qualifier. Fails if it has no equivalent here.
 pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, String> {
     let all = Meaning::OfRepositories(Query::All);
     let filter = |text: String| Meaning::OfRepositories(Query::Filter(text));
@@ -116,7 +106,7 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
     }
 }
 
-/// A text as a value in this server's language.
+/// Quotes a value for this server's language.
 fn in_quotes(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', r"\\").replace('"', "\\\""))
 }
@@ -129,7 +119,7 @@ fn understood(term: &str) -> Result<(), String> {
     }
 }
 
-/// What this server's language says about a qualifier that it does not have.
+/// Returns the parser's advice on an unknown qualifier.
 fn advice(name: &str, value: &str) -> String {
     let term = format!("{name}:{value}");
     understood(&term).err().unwrap_or_else(|| format!("`{term}` is not supported here"))
@@ -163,7 +153,7 @@ fn repository(value: &str) -> Result<Meaning, String> {
     })
 }
 
-/// A regular expression for names that may lack the host that it begins with.
+/// Makes the host at the start of a name's regular expression optional.
 fn without_host(name: &str) -> String {
     let (anchor, rest) = match name.strip_prefix('^') {
         Some(rest) => ("^", rest),
@@ -179,7 +169,7 @@ fn without_host(name: &str) -> String {
     name.to_owned()
 }
 
-/// Branches or tags with `:` between, of which one is enough.
+/// Translates a list of alternative branches or tags, separated by `:`.
 fn revisions(value: &str) -> Result<Query, String> {
     let mut any = Vec::new();
     for name in value.split(':').filter(|name| !name.is_empty()) {
@@ -209,14 +199,14 @@ fn file(value: &str) -> Result<Meaning, String> {
     Ok(Meaning::OfDocuments(query))
 }
 
-/// The name and the argument of `has.path(x)`.
+/// Splits a predicate such as `has.path(x)` into its name and argument.
 fn call(value: &str) -> Option<(&str, &str)> {
     let (name, rest) = value.split_once('(')?;
     let is_call = name == "contains" || name.starts_with("has.") || name.starts_with("contains.");
     is_call.then_some((name, rest.strip_suffix(')')?.trim()))
 }
 
-/// `path:x content:y`.
+/// Translates an argument such as `path:x content:y`.
 fn file_with(argument: &str) -> Result<Query, String> {
     let (mut parts, mut rest) = (Vec::new(), argument);
     while !rest.is_empty() {

@@ -3,50 +3,35 @@
 use super::parse::PatternType;
 use super::qualifiers::name_of;
 
-/// What parentheses are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Parentheses {
-    /// They make groups, but for those within a pattern.
+    /// Parentheses form groups, except within a pattern.
     Group,
-    /// Text: they are not balanced.
+    /// Parentheses are text, as they are not balanced.
     Text,
 }
 
-/// A part of a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Token {
-    /// `(`.
     Open,
-    /// `)`.
     Close,
-    /// `and`.
     And,
-    /// `or`.
     Or,
-    /// `not`.
     Not,
-    /// Text to find.
     Pattern {
-        /// The text, or the regular expression.
         text: String,
-        /// Whether it is one.
         is_regex: bool,
     },
-    /// `name:value`.
     Qualifier {
-        /// Its full name.
+        /// The full name, also if an alias was written.
         name: &'static str,
-        /// What stands behind the colon, without quotes.
+        /// The value without quotes.
         value: String,
-        /// Whether a `-` stands before it.
         is_negated: bool,
     },
 }
 
-/// The parts of a query.
-///
-/// # Errors
-/// When a quoted value has no end.
+/// Splits a query into tokens. Fails if a quoted value is not closed.
 pub fn tokens(
     input: &str,
     kind: PatternType,
@@ -106,7 +91,7 @@ fn next(
     Ok((Token::Pattern { text, is_regex }, length))
 }
 
-/// `and`, `or` and `not`, in any case and with a space behind them.
+/// Reads `and`, `or` or `not`, in any case and followed by a space.
 fn operator(rest: &str) -> Option<(Token, usize)> {
     let (word, _) = rest.split_once(char::is_whitespace)?;
     let token = match word.to_ascii_lowercase().as_str() {
@@ -118,7 +103,7 @@ fn operator(rest: &str) -> Option<(Token, usize)> {
     Some((token, word.len()))
 }
 
-/// The name of a qualifier, whether it is negated, and where its value begins.
+/// Returns the name of a qualifier, whether it is negated, and the start of its value.
 fn qualifier(rest: &str) -> Option<(&'static str, bool, usize)> {
     let (name, _) = rest.split_once(':')?;
     let is_negated = name.starts_with('-');
@@ -140,7 +125,7 @@ fn value(rest: &str, parentheses: Parentheses) -> Result<(String, usize), String
     Ok((rest[..length].to_owned(), length))
 }
 
-/// The text up to the same character again, and the length of both with their delimiters.
+/// Returns the text up to the closing delimiter, and its length with both delimiters.
 fn delimited(rest: &str, delimiter: char) -> Option<(String, usize)> {
     let mut text = String::new();
     let mut characters = rest.char_indices().skip(1);
@@ -162,8 +147,9 @@ fn delimited(rest: &str, delimiter: char) -> Option<(String, usize)> {
     None
 }
 
-/// The length of a word whose parentheses are balanced, with the spaces in them: `main(int argc, char **argv)` is one.
-/// `None` where they are not, or where an operator or a qualifier in them says that they are a group.
+/// Returns the length of a word with balanced parentheses, which may contain spaces: `main(int
+/// argc, char **argv)`. Returns `None` if they are unbalanced, or if an operator or a qualifier
+/// inside shows that they are a group.
 fn whole(rest: &str) -> Option<usize> {
     let is_text = |rest: &str| {
         operator(rest.trim_start()).is_none() && qualifier(rest.trim_start()).is_none()
@@ -179,7 +165,7 @@ fn whole(rest: &str) -> Option<usize> {
     (at > 0).then_some(at)
 }
 
-/// The length of what is in parentheses, with them, if it is text wherever a word begins.
+/// Returns the length of a parenthesised text, if `is_text` holds at the start of each word in it.
 fn closed(rest: &str, is_text: impl Fn(&str) -> bool) -> Option<usize> {
     let (mut at, mut open) = (0, 0_usize);
     while let Some(c) = rest[at..].chars().next() {
@@ -199,13 +185,13 @@ fn closed(rest: &str, is_text: impl Fn(&str) -> bool) -> Option<usize> {
     None
 }
 
-/// The length of a character, with what a backslash escapes.
+/// Returns the length of a character or an escape sequence.
 fn length(rest: &str, c: char) -> usize {
     let escaped = if c == '\\' { rest[1..].chars().next() } else { None };
     c.len_utf8() + escaped.map_or(0, char::len_utf8)
 }
 
-/// The length of the text up to a space, or to a parenthesis that closes a group.
+/// Returns the length of the text up to a space, or to a parenthesis that closes a group.
 fn word(rest: &str, parentheses: Parentheses) -> usize {
     let mut open = 0_usize;
     for (at, c) in rest.char_indices() {

@@ -110,7 +110,6 @@ impl WebserverService for Asker {
     }
 }
 
-/// A problem as gRPC tells it.
 pub fn status(problem: &Problem) -> Status {
     let code = match problem.status() {
         StatusCode::UNAUTHORIZED => Code::Unauthenticated,

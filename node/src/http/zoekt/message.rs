@@ -11,10 +11,7 @@ use super::query::{Case, Pattern, Query, Scope, all_of, any_of, not, repositorie
 use super::regex;
 use crate::api::zoekt::current;
 
-/// The ids of repositories that a query names.
-///
-/// # Errors
-/// When they cannot be read.
+/// Returns the repository ids in a query. Fails if they cannot be decoded.
 pub fn ids_in(query: &Q) -> Result<BTreeSet<u32>, String> {
     let mut ids = BTreeSet::new();
     let mut queries = vec![query];
@@ -43,10 +40,8 @@ fn ids_of(bitmap: &[u8]) -> Result<impl Iterator<Item = u32> + use<>, String> {
     Ok(ids.into_iter().map(|id| current(id.into())))
 }
 
-/// Reads a query. `names` are those of the repositories whose ids it names, as far as the caller may find them.
-///
-/// # Errors
-/// What has no equivalent here.
+/// Converts a query. `names` maps its ids to the repositories that the caller may find. Fails on
+/// terms without an equivalent here.
 pub fn read(query: Q, names: &BTreeMap<u32, String>) -> Result<Query, String> {
     let each = |children: Vec<Q>| {
         children.into_iter().map(|child| read(child, names)).collect::<Result<Vec<_>, _>>()

@@ -5,14 +5,14 @@ use aeterna_index::languages::Language;
 use super::query::{Case, Pattern, Query, Scope, all_of, any_of, not};
 use super::regex;
 
-/// How deep groups and negations may be nested.
+/// Maximum nesting of groups and negations.
 const MAX_DEPTH: usize = 100;
 
-/// What a term is, or what it says of the list that it stands in.
+/// A query term, or an option for the list that contains it.
 enum Term {
     Query(Query),
     Case(Case),
-    /// In the order in which Zoekt prefers them.
+    /// Ordered by Zoekt's precedence.
     Type(ResultType),
 }
 
@@ -36,11 +36,11 @@ enum Kind {
 struct Token {
     kind: Kind,
     text: String,
-    /// Bytes of the query that it is written in.
+    /// Length of the token in the query, in bytes.
     length: usize,
 }
 
-/// The names before a `:`, each with the field that it stands for.
+/// Field names and their aliases.
 const FIELDS: [(&str, &str); 18] = [
     ("archived:", "archived"),
     ("b:", "branch"),
@@ -62,10 +62,7 @@ const FIELDS: [(&str, &str); 18] = [
     ("type:", "type"),
 ];
 
-/// Reads a query.
-///
-/// # Errors
-/// What is wrong with it.
+/// Parses a query. An error is a message for the user.
 pub fn parse(input: &str) -> Result<Query, String> {
     let mut parser = Parser { rest: input, depth: 0 };
     let query = parser.list()?;
@@ -83,7 +80,7 @@ struct Parser<'a> {
 }
 
 impl Parser<'_> {
-    /// Terms with `or` between some of them, up to a `)` or the end.
+    /// Parses terms, optionally separated by `or`, up to a `)` or the end.
     fn list(&mut self) -> Result<Query, String> {
         let mut alternatives = vec![Vec::new()];
         let (mut case, mut kind) = (None, None);
@@ -172,7 +169,6 @@ impl Parser<'_> {
         self.rest = &self.rest[token.length..];
     }
 
-    /// The next token, after spaces.
     fn peek(&mut self) -> Result<Option<Token>, String> {
         self.rest = self.rest.trim_start_matches([' ', '\t', '\n']);
         next_token(self.rest)
@@ -297,7 +293,7 @@ fn complete(source: &str) -> Result<(), String> {
     }
 }
 
-/// Documents in a language; one that is unknown has none.
+/// An unknown language matches nothing.
 pub fn language(name: &str) -> Query {
     match Language::from_name(name) {
         Some(language) => Query::Filter(format!("lang:\"{}\"", language.name())),
@@ -305,12 +301,11 @@ pub fn language(name: &str) -> Query {
     }
 }
 
-/// Repositories whose names match a regular expression.
 pub fn repository(source: &str) -> Query {
     Query::Filter(format!("repo:/(?-i){}/", regex::translated(source)))
 }
 
-/// Branches with this in their names; `HEAD` is the default branch.
+/// Matches branches whose names contain `part`; `HEAD` is the default branch.
 pub fn branch(part: &str, is_whole: bool) -> Query {
     let is_possible = |c: char| !c.is_whitespace() && !c.is_control() && !r"~^:?*[\".contains(c);
     match part {

@@ -15,7 +15,7 @@ use crate::http::extract::Parameters;
 use crate::http::in_process::{InProcess, Routes};
 use crate::http::problem::Problem;
 
-/// Which file. Zoekt's other parameters are for the search form of its page, and are not read.
+/// Zoekt's other parameters only fill the search form of its page, and are ignored.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct PrintParameters {
@@ -52,7 +52,7 @@ pub async fn zoekt_print(
     Ok((policy, Html(page(&asked.r, &asked.f, &file.content))).into_response())
 }
 
-/// A line for each of the file's. Programs read it by the names of its classes.
+/// Renders a file line by line. Clients parse the page by its class names.
 fn page(repository: &str, path: &str, content: &str) -> String {
     let title = format!("{}: {}", escaped(repository), escaped(path));
     let mut page =

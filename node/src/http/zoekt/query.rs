@@ -7,25 +7,18 @@ use std::mem;
 
 use super::regex;
 
-/// What no repository's name matches.
+/// A filter that no repository matches.
 const NOTHING: &str = r"repo:/[^\s\S]/";
 
-/// A query of Zoekt's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Query {
-    /// Every document.
     All,
-    /// No document.
     Nothing,
-    /// A document that satisfies each.
     And(Vec<Query>),
-    /// A document that satisfies at least one.
     Or(Vec<Query>),
-    /// A document that does not satisfy it.
     Not(Box<Query>),
     /// A qualifier in this server's language.
     Filter(String),
-    /// Text or names that match.
     Pattern(Pattern),
     /// `type:file`: only the names of the documents are wanted.
     Names(Box<Query>),
@@ -36,39 +29,29 @@ pub enum Query {
 /// A regular expression in Go's syntax.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pattern {
-    /// What is searched.
     pub scope: Scope,
-    /// The expression.
     pub source: String,
-    /// What `case:` says, if anything does.
+    /// `None` if no `case:` applies.
     pub case: Option<Case>,
 }
 
-/// What a pattern is searched in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// The content or the path.
     Either,
-    /// The content.
     Content,
-    /// The path.
     Path,
-    /// The names of definitions.
     Symbol,
 }
 
-/// A value of `case:`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Case {
-    /// Case matters.
     Yes,
-    /// It does not.
     No,
-    /// It matters to patterns with capital letters.
+    /// Case matters for patterns with capital letters.
     Auto,
 }
 
-/// Repositories with exactly these names.
+/// Matches the repositories with exactly these names.
 pub fn repositories<'a>(names: impl IntoIterator<Item = &'a str>) -> Query {
     let names: Vec<String> =
         names.into_iter().map(|name| regex::translated(&format!(r"\Q{name}\E"))).collect();
@@ -78,7 +61,6 @@ pub fn repositories<'a>(names: impl IntoIterator<Item = &'a str>) -> Query {
     }
 }
 
-/// What satisfies each of them.
 pub fn all_of(parts: Vec<Query>) -> Query {
     if parts.contains(&Query::Nothing) {
         return Query::Nothing;
@@ -91,7 +73,6 @@ pub fn all_of(parts: Vec<Query>) -> Query {
     }
 }
 
-/// What satisfies at least one of them.
 pub fn any_of(parts: impl Iterator<Item = Query>) -> Query {
     let mut parts: Vec<Query> = parts.filter(|part| *part != Query::Nothing).collect();
     if parts.contains(&Query::All) {
@@ -104,7 +85,6 @@ pub fn any_of(parts: impl Iterator<Item = Query>) -> Query {
     }
 }
 
-/// What does not satisfy it.
 pub fn not(query: Query) -> Query {
     match query {
         Query::All => Query::Nothing,
@@ -115,7 +95,7 @@ pub fn not(query: Query) -> Query {
 }
 
 impl Query {
-    /// Sets the case of patterns that no `case:` further inside has set.
+    /// Sets the case of all patterns that no inner `case:` has set.
     pub fn set_case(&mut self, case: Case) {
         match self {
             Self::All | Self::Nothing | Self::Filter(_) => {}
@@ -127,7 +107,8 @@ impl Query {
         }
     }
 
-    /// An innermost `type:repo`, which is to be replaced by the repositories that it finds.
+    /// Returns an innermost `type:repo`, which the caller replaces by the repositories that it
+    /// finds.
     pub fn find_repositories(&mut self) -> Option<&mut Self> {
         let is_innermost = match self {
             Self::Repositories(part) => !part.has_repositories(),
@@ -156,12 +137,12 @@ impl Query {
         }
     }
 
-    /// Whether only names of documents are wanted. What asks for them deeper inside only says which documents.
+    /// Returns whether only file names are wanted. A nested `type:file` only selects documents.
     pub fn wants_names(&self) -> bool {
         matches!(self, Self::Names(_))
     }
 
-    /// The query in this server's language.
+    /// Writes the query in this server's language.
     pub fn written(&self) -> String {
         let mut text = String::new();
         self.write(&mut text);
@@ -191,7 +172,7 @@ impl Query {
         }
     }
 
-    /// Has documents satisfy another query too. Names that are wanted alone remain so.
+    /// Adds a condition. An outer `type:file` stays outermost.
     pub fn restrict(&mut self, other: Self) {
         let inner = match self {
             Self::Names(inner) => &mut **inner,
@@ -236,7 +217,6 @@ mod tests {
     use super::super::parse::parse;
     use super::*;
 
-    /// What Zoekt's own tests say of these, in this server's language.
     #[test]
     fn queries_mean_what_they_mean_in_zoekt() {
         for (zoekt, ours) in [

@@ -3,15 +3,16 @@
 //! Both follow RE2, with small differences: in Go, a single `{` is literal, `\w`, `\d`, `\s` and
 //! `\b` match only ASCII, and classes have no operators besides ranges.
 
-/// Escaped outside and inside of classes.
+/// Characters that are escaped both outside and inside of classes.
 const OPERATORS: &str = r"\.+*?()|[]{}^$#&-~/";
 
 /// Named classes with capital letters.
 const CLASSES_WITH_CAPITALS: [&str; 5] =
     ["[:alnum:]", "[:alpha:]", "[:upper:]", "[:word:]", "[:xdigit:]"];
 
-/// The expression for the `regex` crate, with `/` escaped and without spaces, so that it can stand between slashes in a
-/// query. An error in it stays one. It does not end with a lone backslash.
+/// Translates an expression for the `regex` crate. The result has no spaces, bare slashes or
+/// trailing backslash, so it can stand between slashes in a query. An invalid expression stays
+/// invalid.
 pub fn translated(source: &str) -> String {
     let mut written = String::with_capacity(source.len() + 16);
     let mut rest = source;
@@ -38,7 +39,7 @@ pub fn translated(source: &str) -> String {
     written
 }
 
-/// The text that an expression without operators matches.
+/// Returns the literal text of an expression without operators.
 pub fn text_of(source: &str) -> Option<String> {
     let mut text = String::with_capacity(source.len());
     let mut characters = source.chars();
@@ -52,7 +53,6 @@ pub fn text_of(source: &str) -> Option<String> {
     Some(text)
 }
 
-/// The expression that matches this text.
 pub fn quoted(text: &str) -> String {
     let mut expression = String::with_capacity(text.len() + 8);
     for c in text.chars() {
@@ -64,8 +64,8 @@ pub fn quoted(text: &str) -> String {
     expression
 }
 
-/// Whether `case:auto` takes case into account: Zoekt looks for capital letters of ASCII in the parsed expression, where
-/// `\w` has some and `\W` has none.
+/// Returns whether `case:auto` is case-sensitive. Zoekt looks for ASCII capitals in the parsed
+/// expression, where `\w` has some and `\W` has none.
 pub fn has_capitals(source: &str) -> bool {
     if CLASSES_WITH_CAPITALS.iter().any(|class| source.contains(class)) {
         return true;
@@ -92,7 +92,7 @@ pub fn has_capitals(source: &str) -> bool {
     false
 }
 
-/// A character that stands for itself; returns its length.
+/// Writes a literal character, and returns its length.
 fn literal(c: char, written: &mut String) -> usize {
     if c.is_whitespace() {
         written.push_str(&format!("\\x{{{:x}}}", u32::from(c)));
@@ -105,7 +105,7 @@ fn literal(c: char, written: &mut String) -> usize {
     c.len_utf8()
 }
 
-/// Writes what begins with a backslash, and returns how much of `rest` that is.
+/// Writes an escape sequence, and returns its length in `rest`.
 fn escape(rest: &str, written: &mut String) -> usize {
     let Some(c) = rest[1..].chars().next() else {
         return literal('\\', written);
@@ -140,7 +140,7 @@ fn escape(rest: &str, written: &mut String) -> usize {
     2
 }
 
-/// The length of a repetition such as `{2,3}`, if this is one.
+/// Returns the length of a leading repetition such as `{2,3}`.
 fn repetition(rest: &str) -> Option<usize> {
     let end = rest.find('}')?;
     let (least, most) = rest[1..end].split_once(',').unwrap_or((&rest[1..end], ""));
@@ -172,7 +172,7 @@ fn class(rest: &str, written: &mut String) -> usize {
     at
 }
 
-/// One member of a class, or one end of a range.
+/// Writes one member of a class, or one end of a range.
 fn member(rest: &str, written: &mut String) -> usize {
     if rest.starts_with("[:")
         && let Some(end) = rest.find(":]")

@@ -24,13 +24,13 @@ use crate::http::in_process::InProcess;
 use crate::http::problem::Problem;
 use crate::http::search::{search, start};
 
-/// Results whose files are read and sent together.
+/// Number of results whose files are read and sent together.
 const BATCH: usize = 50;
-/// Bytes of a message with several files, as in Zoekt: clients refuse large messages.
+/// Maximum size of a message with several files, as in Zoekt; clients refuse larger ones.
 const MESSAGE_BYTES: usize = 1 << 20;
 
-/// Searches, and answers with messages of files in order, then one with the statistics. The search ends when the stream
-/// is dropped.
+/// Streams messages of files in rank order, then one with the statistics. Dropping the stream
+/// cancels the search.
 pub async fn stream(
     by: &Asker,
     query: Query,
