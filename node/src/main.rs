@@ -20,7 +20,7 @@ mod grpc;
 mod help;
 mod http;
 mod mcp;
-mod places;
+mod slots;
 mod serve;
 mod starting;
 mod stop;

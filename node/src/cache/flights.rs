@@ -9,7 +9,7 @@ use axum::body::Bytes;
 use super::key::Key;
 
 /// Interval at which a waiting thread checks whether its search was cancelled.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Computations in progress.
 #[derive(Default)]
@@ -17,12 +17,12 @@ pub struct Flights(Mutex<HashMap<Key, Arc<Flight>>>);
 
 #[derive(Default)]
 pub struct Flight {
-    state: Mutex<State>,
+    state: Mutex<FlightState>,
     changed: Condvar,
 }
 
 #[derive(Clone, Default)]
-pub enum State {
+pub enum FlightState {
     #[default]
     Running,
     Ended(Bytes),
@@ -47,7 +47,7 @@ impl Flights {
         let mut all = lock(&self.0);
         if all.get(key).is_some_and(|known| Arc::ptr_eq(known, flight)) {
             all.remove(key);
-            *lock(&flight.state) = value.map_or(State::Abandoned, State::Ended);
+            *lock(&flight.state) = value.map_or(FlightState::Abandoned, FlightState::Ended);
             flight.changed.notify_all();
         }
     }
@@ -55,10 +55,10 @@ impl Flights {
 
 impl Flight {
     /// Waits for the end of the computation, until a deadline or until `is_wanted` returns false.
-    pub fn wait(&self, until: Instant, is_wanted: &dyn Fn() -> bool) -> State {
+    pub fn wait(&self, until: Instant, is_wanted: &dyn Fn() -> bool) -> FlightState {
         let mut state = lock(&self.state);
-        while matches!(*state, State::Running) && Instant::now() < until && is_wanted() {
-            let waited = self.changed.wait_timeout(state, LOOK_EVERY);
+        while matches!(*state, FlightState::Running) && Instant::now() < until && is_wanted() {
+            let waited = self.changed.wait_timeout(state, POLL_INTERVAL);
             state = waited.unwrap_or_else(PoisonError::into_inner).0;
         }
         state.clone()

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use axum::body::Bytes;
 use tokio::task::block_in_place;
 
-use self::flights::{Flight, Flights, State};
+use self::flights::{Flight, Flights, FlightState};
 pub use self::key::{Digester, Key, Kind};
 use self::memory::Memory;
 use self::redis::Redis;
@@ -117,8 +117,8 @@ impl Cache {
         let (found, outcome) = block_in_place(|| match is_new {
             true => self.read(&key),
             false => match flight.wait(until, is_wanted) {
-                State::Ended(bytes) => (Some(bytes), "hit"),
-                State::Running | State::Abandoned => (None, "miss"),
+                FlightState::Ended(bytes) => (Some(bytes), "hit"),
+                FlightState::Running | FlightState::Abandoned => (None, "miss"),
             },
         });
         let computation = Computation { cache: self, key, flight: is_new.then_some(flight) };

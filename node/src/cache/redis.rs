@@ -32,7 +32,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Limit of concurrent writes; further values are not stored.
 const CONCURRENT_WRITES: usize = 16;
 /// Minimal time between two log lines about the same problem.
-const TELL_EVERY: Duration = Duration::from_secs(60);
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 pub struct Redis {
     runtime: Handle,
@@ -44,17 +44,17 @@ struct Shared {
     servers: Vec<Url>,
     /// File with the password, which replaces those in the URLs.
     password: Option<PathBuf>,
-    state: Mutex<State>,
+    state: Mutex<ConnectionState>,
     writes: Arc<Semaphore>,
     /// When a refused command was last logged.
     refused: Mutex<Option<Instant>>,
 }
 
-struct State {
+struct ConnectionState {
     connection: Option<Connection>,
     is_up: bool,
     /// When an outage was last logged.
-    told: Option<Instant>,
+    logged_at: Option<Instant>,
     /// Whether to log the next successful connection.
     is_awaited: bool,
 }
@@ -80,7 +80,7 @@ impl Redis {
     ///
     /// Outside of a Tokio runtime.
     pub fn connect(servers: Vec<Url>, password: Option<PathBuf>) -> Self {
-        let state = State { connection: None, is_up: false, told: None, is_awaited: true };
+        let state = ConnectionState { connection: None, is_up: false, logged_at: None, is_awaited: true };
         let shared = Arc::new(Shared {
             servers,
             password,
@@ -104,11 +104,11 @@ impl Store for Redis {
         match self.runtime.block_on(asked) {
             Ok(value) => Ok(Some(value).filter(|value| !value.is_empty()).map(Bytes::from)),
             Err(Failure::Refused(error)) => {
-                self.shared.refuses("read", &error);
+                self.shared.log_refusal("read", &error);
                 Ok(None)
             }
             Err(Failure::Lost(reason)) => {
-                self.shared.lose(&self.runtime, &reason);
+                self.shared.mark_down(&self.runtime, &reason);
                 Err(Unavailable)
             }
         }
@@ -124,8 +124,8 @@ impl Store for Redis {
             let _permit = permit;
             match connection.ask::<()>(command, WRITE_DEADLINE).await {
                 Ok(()) => {}
-                Err(Failure::Refused(error)) => shared.refuses("store", &error),
-                Err(Failure::Lost(reason)) => shared.lose(&runtime, &reason),
+                Err(Failure::Refused(error)) => shared.log_refusal("store", &error),
+                Err(Failure::Lost(reason)) => shared.mark_down(&runtime, &reason),
             }
         });
     }
@@ -139,10 +139,10 @@ impl Shared {
     }
 
     /// Marks Redis as down, and starts to reconnect.
-    fn lose(self: &Arc<Self>, runtime: &Handle, reason: &str) {
+    fn mark_down(self: &Arc<Self>, runtime: &Handle, reason: &str) {
         // Many requests may notice an outage; only the first one starts the task.
         if std::mem::replace(&mut lock(&self.state).is_up, false) {
-            self.tell(reason);
+            self.log_outage(reason);
             let shared = Arc::clone(self);
             runtime.spawn(async {
                 sleep(PAUSE).await;
@@ -151,17 +151,17 @@ impl Shared {
         }
     }
 
-    /// Logs an outage, at most once per [`TELL_EVERY`].
-    fn tell(&self, reason: &str) {
+    /// Logs an outage, at most once per [`LOG_INTERVAL`].
+    fn log_outage(&self, reason: &str) {
         let mut state = lock(&self.state);
-        if is_due(&mut state.told) {
+        if is_due(&mut state.logged_at) {
             state.is_awaited = true;
             tracing::warn!(reason, "Redis is unavailable; requests continue without it");
         }
     }
 
-    /// Logs a refused command, at most once per [`TELL_EVERY`].
-    fn refuses(&self, what: &str, error: &RedisError) {
+    /// Logs a refused command, at most once per [`LOG_INTERVAL`].
+    fn log_refusal(&self, what: &str, error: &RedisError) {
         if is_due(&mut lock(&self.refused)) {
             tracing::warn!(%error, "Redis refuses to {what} a value; requests continue without it");
         }
@@ -179,7 +179,7 @@ impl Shared {
                     }
                     return;
                 }
-                Err(reason) => self.tell(&reason),
+                Err(reason) => self.log_outage(&reason),
             }
             sleep(PAUSE).await;
         }
@@ -283,10 +283,10 @@ fn is_refusal(error: &RedisError) -> bool {
 }
 
 /// Returns whether a problem must be logged again, and records the time.
-fn is_due(told: &mut Option<Instant>) -> bool {
-    let is_due = told.is_none_or(|told| told.elapsed() >= TELL_EVERY);
+fn is_due(logged_at: &mut Option<Instant>) -> bool {
+    let is_due = logged_at.is_none_or(|logged_at| logged_at.elapsed() >= LOG_INTERVAL);
     if is_due {
-        *told = Some(Instant::now());
+        *logged_at = Some(Instant::now());
     }
     is_due
 }

@@ -7,7 +7,7 @@
 mod key;
 mod page;
 mod recorder;
-mod rest;
+mod remainder;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use aeterna_repo::RepoManager;
 use self::key::key_of;
 use self::page::Page;
 use self::recorder::Recorder;
-use self::rest::Rest;
+use self::remainder::Remainder;
 use crate::cache::{Cache, Lookup};
 
 pub struct FirstPages {
@@ -57,7 +57,7 @@ impl FirstPages {
                 let response = self.manager.search_into(request, &recorder)?;
                 match recorder.end(&response) {
                     ControlFlow::Continue(()) => Ok(response),
-                    ControlFlow::Break(()) => Err(unwanted(request)),
+                    ControlFlow::Break(()) => Err(cancel(request)),
                 }
             }
         }
@@ -81,7 +81,7 @@ impl FirstPages {
             output.in_parts(answer.in_parts);
         }
         if sent > 0 && output.send(answer.ranked).is_break() || request.cancel.is_cancelled() {
-            return Err(unwanted(request));
+            return Err(cancel(request));
         }
         if !answer.has_paused || output.pause(&answer.response).is_break() {
             for (tenant, repository) in answer.found {
@@ -96,19 +96,19 @@ impl FirstPages {
             first: Some(2 * sent.max(1)),
             ..request.clone()
         };
-        self.manager.search_into(&request, &Rest::new(output, sent)).map_err(moved_on)
+        self.manager.search_into(&request, &Remainder::new(output, sent)).map_err(hide_expired_cursor)
     }
 }
 
 /// Cancels a search that has lost its reader.
-fn unwanted(request: &SearchRequest) -> SearchError {
+fn cancel(request: &SearchRequest) -> SearchError {
     request.cancel.cancel();
     SearchError::Cancelled
 }
 
 /// Converts an expired cursor, which can occur when more results than the cached page has are
 /// wanted. The client did not send that cursor, so this is no error of its request.
-fn moved_on(error: SearchError) -> SearchError {
+fn hide_expired_cursor(error: SearchError) -> SearchError {
     match error {
         SearchError::ExpiredCursor => IndexError::Cancelled.into(),
         error => error,

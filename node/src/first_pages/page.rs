@@ -15,8 +15,8 @@ pub struct Page {
     /// Cursor of the first result, which names the searched snapshots.
     pub begin: String,
     /// Results for repositories that are indexed in parts.
-    pub in_parts: Vec<Found>,
-    pub ranked: Vec<Found>,
+    pub in_parts: Vec<StoredResult>,
+    pub ranked: Vec<StoredResult>,
     /// The repositories among the results, with their tenants, for usage statistics.
     pub found: Vec<(String, u128)>,
     /// [`Ending`] in JSON.
@@ -27,7 +27,7 @@ pub struct Page {
 
 /// An encodable copy of [`Ranked`].
 #[derive(Clone, Debug, SchemaRead, SchemaWrite)]
-pub struct Found {
+pub struct StoredResult {
     key: Vec<u8>,
     results: Vec<Vec<u8>>,
     window: u64,
@@ -35,7 +35,7 @@ pub struct Found {
 }
 
 /// A decoded page.
-pub struct Answer {
+pub struct DecodedPage {
     pub begin: String,
     pub in_parts: Vec<Ranked>,
     pub ranked: Vec<Ranked>,
@@ -53,11 +53,11 @@ impl Page {
     }
 
     /// Decodes the page; `None` if it is invalid.
-    pub fn read(self, elapsed: Duration) -> Option<Answer> {
+    pub fn read(self, elapsed: Duration) -> Option<DecodedPage> {
         let ending: Ending = serde_json::from_slice(&self.ending).ok()?;
-        let ranked = |found: Vec<Found>| found.into_iter().map(Found::read).collect::<Option<_>>();
+        let ranked = |found: Vec<StoredResult>| found.into_iter().map(StoredResult::read).collect::<Option<_>>();
         let found = self.found.into_iter();
-        Some(Answer {
+        Some(DecodedPage {
             begin: self.begin,
             in_parts: ranked(self.in_parts)?,
             ranked: ranked(self.ranked)?,
@@ -68,7 +68,7 @@ impl Page {
     }
 }
 
-impl Found {
+impl StoredResult {
     /// Returns the approximate size in bytes.
     pub fn size(&self) -> usize {
         let results = self.results.iter().map(|result| result.len() + size_of::<u64>());
@@ -81,7 +81,7 @@ impl Found {
     }
 }
 
-impl From<&Ranked> for Found {
+impl From<&Ranked> for StoredResult {
     fn from(ranked: &Ranked) -> Self {
         let Ranked { key, results, window, within } = ranked;
         Self { key: key.encode(), results: results.clone(), window: *window, within: *within }

@@ -10,7 +10,7 @@ use aeterna_index::search::{
 use aeterna_index::{RepositoryId, RepositoryInfo};
 
 use super::key::States;
-use super::page::{Found, Page};
+use super::page::{StoredResult, Page};
 use crate::cache::{Computation, MAX_VALUE_BYTES};
 
 /// Passes on the results of a search, and records them.
@@ -133,12 +133,12 @@ impl Output for Recorder<'_> {
 
 impl Recorded<'_> {
     /// Adds results to a list of the page. Gives up on caching if the page becomes too large.
-    fn add(&mut self, ranked: &[Ranked], list: impl FnOnce(&mut Page) -> &mut Vec<Found>) {
+    fn add(&mut self, ranked: &[Ranked], list: impl FnOnce(&mut Page) -> &mut Vec<StoredResult>) {
         if self.computation.is_none() {
             return;
         }
         self.is_newer = true;
-        let found = ranked.iter().map(Found::from);
+        let found = ranked.iter().map(StoredResult::from);
         let before = list(&mut self.page);
         for one in found {
             self.bytes += one.size();

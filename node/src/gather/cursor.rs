@@ -15,7 +15,7 @@ pub struct ClusterCursor {
     /// Hash of the request, to detect a cursor that is sent with another one.
     pub request: u64,
     /// The position in each node's results.
-    pub parts: Vec<Place>,
+    pub parts: Vec<NodeCursor>,
     /// Shards that earlier pages lacked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<u32>,
@@ -23,17 +23,17 @@ pub struct ClusterCursor {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub repeats: Vec<u128>,
     /// Number of repositories in parts on earlier pages.
-    #[serde(default, skip_serializing_if = "is_none")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub united: usize,
 }
 
-fn is_none(count: &usize) -> bool {
+fn is_zero(count: &usize) -> bool {
     *count == 0
 }
 
 /// A position in a node's results.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct NodeCursor {
     pub node: NodeName,
     /// The node's shards, with their epochs.
     pub shards: Vec<(u32, u64)>,
@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn cursors_come_back_and_others_do_not() {
         let place =
-            Place { node: "a-1".parse().unwrap(), shards: vec![(3, 9)], cursor: "00ff".to_owned() };
+            NodeCursor { node: "a-1".parse().unwrap(), shards: vec![(3, 9)], cursor: "00ff".to_owned() };
         let cursor = ClusterCursor {
             request: u64::MAX,
             parts: vec![place],

@@ -5,10 +5,10 @@
 //! asked, even if some of its results were already returned. If there are none, the response names
 //! the missing shards and is otherwise complete.
 
-mod asking;
+mod calls;
 mod cursor;
 mod error;
-mod held;
+mod shards;
 mod part;
 mod plan;
 mod remote;
@@ -25,12 +25,12 @@ use aeterna_index::search::{
 };
 use tokio::runtime::Handle;
 
-use self::asking::Asking;
-use self::cursor::{ClusterCursor, Place};
+use self::calls::Call;
+use self::cursor::{ClusterCursor, NodeCursor};
 pub use self::error::{GatherError, INCOMPLETE};
-use self::held::{Away, told};
+use self::shards::{UnservedShard, unserved_warnings};
 pub use self::part::{Running, Wanted, start as start_part};
-use self::plan::{Ask, Asked, named};
+use self::plan::{Assignment, Plan, shard_names};
 pub use self::remote::{WITHOUT_ACCESS, encoded};
 use crate::access::Access;
 use crate::api::result::unite_results;
@@ -46,7 +46,7 @@ const DEADLINE_SLACK: Duration = Duration::from_secs(2);
 
 /// A message from a node about its part of a search.
 #[derive(Debug)]
-pub enum Part {
+pub enum Message {
     /// Always the first message.
     Begin(Begin),
     /// Repositories that are indexed in parts. Sent before the results, and only if the search is
@@ -67,7 +67,7 @@ pub enum Part {
 pub struct Begin {
     pub map_version: u64,
     /// The requested shards that the node does not search.
-    pub away: Vec<Away>,
+    pub away: Vec<UnservedShard>,
     /// The searched snapshots, as a cursor of the beginning.
     pub pinned: String,
 }
@@ -96,7 +96,7 @@ impl Failed {
 
     fn skipped(&self, node: &NodeName, shards: impl Iterator<Item = u32>) -> Skipped {
         let (reason, message) = (SkipReason::ShardUnavailable, self.message(node));
-        Skipped { reason, message, items: named(shards) }
+        Skipped { reason, message, items: shard_names(shards) }
     }
 
     fn message(&self, node: &NodeName) -> String {
@@ -122,14 +122,14 @@ pub fn search(
     let started = Instant::now();
     let runtime = Handle::current();
     runtime.block_on(cluster.be_attentive());
-    let asked = Asked::of(cluster, request)?;
-    if request.require_complete && !asked.skipped.is_empty() {
-        return Err(SearchError::Incomplete(asked.skipped).into());
+    let plan = Plan::of(cluster, request)?;
+    if request.require_complete && !plan.skipped.is_empty() {
+        return Err(SearchError::Incomplete(plan.skipped).into());
     }
-    shed(cluster, &asked)?;
-    cluster.metrics().scattered(asked.asks.len());
+    shed(cluster, &plan)?;
+    cluster.metrics().scattered(plan.assignments.len());
     let page = page_of(request)?;
-    let begins: Vec<_> = asked.asks.iter().map(|ask| ask.begin).collect();
+    let begins: Vec<_> = plan.assignments.iter().map(|assignment| assignment.begin).collect();
     let mut gathering = Gathering {
         access,
         pages,
@@ -137,27 +137,27 @@ pub fn search(
         runtime,
         until: started + request.limits.deadline + DEADLINE_SLACK,
         request,
-        asked,
+        plan,
         cluster,
         gather: Gather::new(&begins, page),
         page,
-        asking: Vec::new(),
+        calls: Vec::new(),
         away: Vec::new(),
         slow_after: cluster.hedging().bound(),
         held_back: Vec::new(),
         held: request.require_complete.then(Held::default),
     };
-    gathering.gather.pass_over(gathering.asked.repeats.clone());
-    gathering.gather.pass_over_united(gathering.asked.united);
+    gathering.gather.pass_over(gathering.plan.repeats.clone());
+    gathering.gather.pass_over_united(gathering.plan.united);
     gathering.start();
     gathering.deliver(output)?;
     gathering.wait_for_ends()?;
     if request.cancel.is_cancelled() {
         return Err(SearchError::Cancelled.into());
     }
-    let Gathering { mut gather, mut asked, held_back, away, .. } = gathering;
-    asked.missing.extend(away.iter().map(|away| away.shard));
-    for skipped in asked.skipped.iter().cloned().chain(told(&away)) {
+    let Gathering { mut gather, mut plan, held_back, away, .. } = gathering;
+    plan.missing.extend(away.iter().map(|away| away.shard));
+    for skipped in plan.skipped.iter().cloned().chain(unserved_warnings(&away)) {
         gather.miss(skipped);
     }
     let gathered = gather.finish(started.elapsed());
@@ -168,19 +168,19 @@ pub fn search(
     if !held_back.is_empty() && output.send(held_back).is_break() {
         return Err(SearchError::Cancelled.into());
     }
-    asked.united = gathered.united;
-    response.next = gathered.more.then(|| next(asked, gathered.cursors, gathered.repeats));
+    plan.united = gathered.united;
+    response.next = gathered.more.then(|| next(plan, gathered.cursors, gathered.repeats));
     Ok(response)
 }
 
 /// Refuses a search early if it needs a node that has just reported overload.
-fn shed(cluster: &Arc<Cluster>, asked: &Asked) -> Result<(), GatherError> {
-    for ask in &asked.asks {
-        let Some(left) = cluster.busy().left(&ask.node) else { continue };
-        let shards: Vec<u32> = ask.shards.keys().copied().collect();
-        if !plan::instead(cluster, ask, &shards).1.is_empty() {
+fn shed(cluster: &Arc<Cluster>, plan: &Plan) -> Result<(), GatherError> {
+    for assignment in &plan.assignments {
+        let Some(left) = cluster.busy().left(&assignment.node) else { continue };
+        let shards: Vec<u32> = assignment.shards.keys().copied().collect();
+        if !plan::replacements(cluster, assignment, &shards).1.is_empty() {
             cluster.metrics().part("shed");
-            return Err(GatherError::Busy { node: ask.node.clone(), left });
+            return Err(GatherError::Busy { node: assignment.node.clone(), left });
         }
     }
     Ok(())
@@ -194,15 +194,15 @@ struct Gathering<'a> {
     runtime: Handle,
     until: Instant,
     request: &'a SearchRequest,
-    asked: Asked,
+    plan: Plan,
     cluster: &'a Arc<Cluster>,
     gather: Gather,
     /// Number of results wanted.
     page: usize,
-    /// The calls in progress, in the order of `asked.asks`.
-    asking: Vec<Asking>,
+    /// The calls in progress, in the order of `plan.assignments`.
+    calls: Vec<Call>,
     /// Shards that no queried node serves.
-    away: Vec<Away>,
+    away: Vec<UnservedShard>,
     /// How long a node may take for its first results before it counts as slow.
     slow_after: Option<Duration>,
     /// Results held back until a response that must be complete is known to be.
@@ -213,8 +213,8 @@ struct Gathering<'a> {
 
 impl Gathering<'_> {
     fn start(&mut self) {
-        for place in 0..self.asked.asks.len() {
-            self.ask(place);
+        for place in 0..self.plan.assignments.len() {
+            self.start_call(place);
         }
     }
 
@@ -233,7 +233,7 @@ impl Gathering<'_> {
                 }
                 Step::Resume(source) => {
                     self.cluster.metrics().resumed();
-                    self.asking[source].resume();
+                    self.calls[source].resume();
                     continue;
                 }
                 Step::Wait(source) => {
@@ -284,8 +284,8 @@ impl Gathering<'_> {
     fn wait_for_ends(&mut self) -> Result<(), GatherError> {
         let mut source = 0;
         // The list may grow during the loop, as replacement nodes are added.
-        while source < self.asking.len() {
-            while self.asking[source].is_open() && !self.request.cancel.is_cancelled() {
+        while source < self.calls.len() {
+            while self.calls[source].is_open() && !self.request.cancel.is_cancelled() {
                 if self.gather.end_paused(source) {
                     self.answered(source);
                 } else {
@@ -300,31 +300,31 @@ impl Gathering<'_> {
 
 /// Returns the cursor of the next page.
 fn next(
-    asked: Asked,
+    plan: Plan,
     cursors: Vec<Option<(String, aeterna_index::search::Place)>>,
     repeats: Vec<u128>,
 ) -> String {
-    let mut missing = asked.missing;
+    let mut missing = plan.missing;
     let mut parts = Vec::new();
     // Nodes that were replaced have no shards left.
-    for (ask, cursor) in asked.asks.iter().zip(cursors).filter(|(ask, _)| !ask.shards.is_empty()) {
+    for (assignment, cursor) in plan.assignments.iter().zip(cursors).filter(|(assignment, _)| !assignment.shards.is_empty()) {
         let cursor = cursor.and_then(|(pinned, at)| cursor_at(&pinned, at.window, at.within));
         match cursor {
             Some(cursor) => {
-                let shards = ask.shards.iter().map(|(shard, epoch)| (*shard, *epoch)).collect();
-                parts.push(Place { node: ask.node.clone(), shards, cursor });
+                let shards = assignment.shards.iter().map(|(shard, epoch)| (*shard, *epoch)).collect();
+                parts.push(NodeCursor { node: assignment.node.clone(), shards, cursor });
             }
             // Without a cursor, later pages cannot continue on these shards, and report them as
             // missing.
-            None => missing.extend(ask.shards.keys()),
+            None => missing.extend(assignment.shards.keys()),
         }
     }
-    ClusterCursor { request: asked.request, parts, missing, repeats, united: asked.united }.encode()
+    ClusterCursor { request: plan.request, parts, missing, repeats, united: plan.united }.encode()
 }
 
-fn part_request(request: &SearchRequest, ask: &Ask, nodes: usize, page: usize) -> SearchRequest {
+fn part_request(request: &SearchRequest, assignment: &Assignment, nodes: usize, page: usize) -> SearchRequest {
     SearchRequest {
-        cursor: ask.cursor.clone(),
+        cursor: assignment.cursor.clone(),
         share: u32::try_from(nodes).unwrap_or(u32::MAX),
         // An equal share of the page. Formatting unneeded results costs more than a second request
         // for more.

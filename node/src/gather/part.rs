@@ -15,14 +15,14 @@ use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
-use super::held::{Away, HeldOf, held_and_visible};
-use super::{Begin, Failed, Part};
+use super::shards::{UnservedShard, LocalShards, searchable_shards};
+use super::{Begin, Failed, Message};
 use crate::access::Access;
 use crate::api::result::write_result;
 use crate::cluster::Cluster;
 use crate::cluster::metrics::PartRunning;
 use crate::first_pages::FirstPages;
-use crate::places::Place;
+use crate::slots::Slot;
 use crate::telemetry::request::ACCESS_LOG;
 use crate::telemetry::traces;
 
@@ -47,29 +47,29 @@ pub type Wanted = BTreeMap<u32, u64>;
 
 /// The receiving end of a search. Dropping it cancels the search.
 #[derive(Debug)]
-pub struct Parts {
-    pub parts: mpsc::Receiver<Part>,
+pub struct MessageStream {
+    pub parts: mpsc::Receiver<Message>,
     /// Whether results or the end have arrived.
-    pub heard: Arc<AtomicBool>,
+    pub responded: Arc<AtomicBool>,
     /// Resumes a paused search.
     pub more: mpsc::Sender<()>,
     pub _guard: CancelOnDrop,
 }
 
-impl Parts {
+impl MessageStream {
     /// Returns the result of a node that was not called, for this reason.
     pub fn failed(failed: Failed) -> Self {
         let (sender, parts) = mpsc::channel(1);
         // The new channel has room for one message.
-        let _ = sender.try_send(Part::Failed(failed));
+        let _ = sender.try_send(Message::Failed(failed));
         let guard = CancelOnDrop::new(Cancel::default());
         let (more, _) = mpsc::channel(1);
-        Self { parts, heard: Arc::default(), more, _guard: guard }
+        Self { parts, responded: Arc::default(), more, _guard: guard }
     }
 
     /// Returns the next message, or a sign of life after [`SIGN_OF_LIFE`]; `None` after the last.
-    pub async fn next_or_sign(&mut self) -> Option<Part> {
-        timeout(SIGN_OF_LIFE, self.parts.recv()).await.unwrap_or(Some(Part::Progress(None)))
+    pub async fn next_or_sign(&mut self) -> Option<Message> {
+        timeout(SIGN_OF_LIFE, self.parts.recv()).await.unwrap_or(Some(Message::Progress(None)))
     }
 }
 
@@ -98,17 +98,17 @@ pub fn start(
     mut request: SearchRequest,
     wanted: &Wanted,
     running: Option<Running>,
-) -> Parts {
+) -> MessageStream {
     let (sender, parts) = mpsc::channel(PARTS_AHEAD);
     let (more, wanted_more) = mpsc::channel(1);
     let (map, wanted, caller) = (cluster.map(), wanted.clone(), caller.clone());
-    let heard = Arc::new(AtomicBool::new(false));
-    let says = Arc::clone(&heard);
+    let responded = Arc::new(AtomicBool::new(false));
+    let response_flag = Arc::clone(&responded);
     let guard = CancelOnDrop::new(request.cancel.clone());
     let (manager, access) = (Arc::clone(cluster.manager()), Arc::clone(access));
     let pages = Arc::clone(pages);
     let span = tracing::Span::current();
-    let place = running.as_ref().map(|running| Place::new(running._permit.semaphore()));
+    let slot = running.as_ref().map(|running| Slot::new(running._permit.semaphore()));
     // If the thread panics, the channel closes, and the receiver reports an interrupted search.
     tokio::task::spawn_blocking(move || {
         let _running = running;
@@ -118,8 +118,8 @@ pub fn start(
             || tracing::debug_span!("search of shards", shards = wanted.len()).entered();
         let _searching = traces::is_on().then(searching);
         let started = Instant::now();
-        let (HeldOf { serving, away, stale: skipped }, visible) =
-            held_and_visible((&manager, &access), &map, &wanted, (&caller, about(&request.query)));
+        let (LocalShards { serving, away, stale: skipped }, visible) =
+            searchable_shards((&manager, &access), &map, &wanted, (&caller, about(&request.query)));
         request.shards = Some(serving);
         request.visible = visible;
         request.unindexed = manager.unindexed();
@@ -128,10 +128,10 @@ pub fn start(
             more: Mutex::new(wanted_more),
             held: Mutex::default(),
             progress: Mutex::new(started),
-            heard: says,
+            responded: response_flag,
             shards: wanted.len(),
             sender,
-            place,
+            slot,
             skipped,
             started: Mutex::new(started),
             is_logged: AtomicBool::new(false),
@@ -144,31 +144,31 @@ pub fn start(
         output.end(match answer {
             Ok(response) => {
                 traces::searched(response.steps.iter().map(|step| (step.step, step.elapsed)));
-                Part::End(Box::new(output.ending(response)))
+                Message::End(Box::new(output.ending(response)))
             }
             Err(SearchError::Index(error)) => {
                 tracing::error!(%error, "a search failed");
-                Part::Failed(Failed::Broken("its index failed; its log has the cause".to_owned()))
+                Message::Failed(Failed::Broken("its index failed; its log has the cause".to_owned()))
             }
-            Err(error) => Part::Failed(Failed::Refused(error.into())),
+            Err(error) => Message::Failed(Failed::Refused(error.into())),
         });
     });
-    Parts { parts, heard, more, _guard: guard }
+    MessageStream { parts, responded, more, _guard: guard }
 }
 
 /// Sends the engine's results to a channel. Results that arrive in quick succession are sent
 /// together, so that the receiver wakes only once.
 struct PartOutput {
-    sender: mpsc::Sender<Part>,
+    sender: mpsc::Sender<Message>,
     /// The slot of another node's search; `None` for this node's own searches.
-    place: Option<Place>,
+    slot: Option<Slot>,
     begin: Begin,
-    heard: Arc<AtomicBool>,
+    responded: Arc<AtomicBool>,
     more: Mutex<mpsc::Receiver<()>>,
     /// Warnings about this node's copies of shards.
     skipped: Vec<Skipped>,
     /// Messages to be sent next.
-    held: Mutex<Vec<Part>>,
+    held: Mutex<Vec<Message>>,
     /// Time of the last progress message.
     progress: Mutex<Instant>,
     /// Time of the start, or of the end of the last pause.
@@ -190,13 +190,13 @@ impl Output for PartOutput {
             bytes += one.results.iter().map(Vec::len).sum::<usize>();
             batch.push(one);
             if bytes >= PART_BYTES {
-                self.hold(Part::Ranked(std::mem::take(&mut batch)));
+                self.hold(Message::Ranked(std::mem::take(&mut batch)));
                 self.flush()?;
                 bytes = 0;
             }
         }
         if !batch.is_empty() {
-            self.hold(Part::Ranked(batch));
+            self.hold(Message::Ranked(batch));
         }
         ControlFlow::Continue(())
     }
@@ -204,9 +204,9 @@ impl Output for PartOutput {
     fn pinned(&self, cursor: &str, closed: &[u32]) -> bool {
         let mut begin = Begin { pinned: cursor.to_owned(), ..self.begin.clone() };
         // These shards moved to another node just before the search.
-        begin.away.extend(closed.iter().map(|shard| Away { shard: *shard, elsewhere: true }));
+        begin.away.extend(closed.iter().map(|shard| UnservedShard { shard: *shard, elsewhere: true }));
         let is_urgent = !begin.away.is_empty();
-        self.hold(Part::Begin(begin));
+        self.hold(Message::Begin(begin));
         if is_urgent {
             // The receiver may have gone.
             let _ = self.flush();
@@ -215,12 +215,12 @@ impl Output for PartOutput {
     }
 
     fn in_parts(&self, found: Vec<Ranked>) -> bool {
-        self.hold(Part::InParts(found));
+        self.hold(Message::InParts(found));
         true
     }
 
     fn pause(&self, so_far: &SearchResponse) -> ControlFlow<()> {
-        self.end(Part::Paused(Box::new(self.ending(so_far.clone()))));
+        self.end(Message::Paused(Box::new(self.ending(so_far.clone()))));
         match self.wait(lock(&self.more).recv()) {
             Some(()) => {
                 *lock(&self.started) = Instant::now();
@@ -239,7 +239,7 @@ impl Output for PartOutput {
             // Failures are ignored: the receiver may have gone, and if the channel is full, another
             // progress message follows.
             let _ = self.flush();
-            let _ = self.sender.try_send(Part::Progress(Some(progress)));
+            let _ = self.sender.try_send(Message::Progress(Some(progress)));
         }
     }
 }
@@ -252,23 +252,23 @@ impl PartOutput {
         ending
     }
 
-    fn hold(&self, part: Part) {
+    fn hold(&self, part: Message) {
         lock(&self.held).push(part);
     }
 
     /// Waits for the receiver, and gives up the slot if that takes long.
     fn wait<T>(&self, merging: impl Future<Output = T>) -> T {
         let runtime = Handle::current();
-        match &self.place {
-            Some(place) => place.wait(&runtime, merging),
+        match &self.slot {
+            Some(slot) => slot.wait(&runtime, merging),
             None => runtime.block_on(merging),
         }
     }
 
     fn flush(&self) -> ControlFlow<()> {
         for part in std::mem::take(&mut *lock(&self.held)) {
-            if matches!(part, Part::Ranked(_) | Part::Paused(_) | Part::End(_) | Part::Failed(_)) {
-                self.heard.store(true, Ordering::Release);
+            if matches!(part, Message::Ranked(_) | Message::Paused(_) | Message::End(_) | Message::Failed(_)) {
+                self.responded.store(true, Ordering::Release);
             }
             if self.wait(self.sender.send(part)).is_err() {
                 return ControlFlow::Break(());
@@ -278,7 +278,7 @@ impl PartOutput {
     }
 
     /// Sends the last message, or the last one before a pause.
-    fn end(&self, part: Part) {
+    fn end(&self, part: Message) {
         // If a paused search is never resumed, its work was logged at the pause.
         if !self.is_logged.swap(true, Ordering::Relaxed) {
             let elapsed = lock(&self.started).elapsed();

@@ -14,10 +14,10 @@ use crate::cluster::Cluster;
 
 /// The plan of a search.
 #[derive(Debug)]
-pub struct Asked {
+pub struct Plan {
     /// Hash of the query and whether facets are wanted.
     pub request: u64,
-    pub asks: Vec<Ask>,
+    pub assignments: Vec<Assignment>,
     /// Shards that no node serves.
     pub missing: Vec<u32>,
     /// The warnings about these shards.
@@ -29,7 +29,7 @@ pub struct Asked {
 }
 
 #[derive(Clone, Debug)]
-pub struct Ask {
+pub struct Assignment {
     pub node: NodeName,
     pub address: String,
     /// The shards, each with its epoch.
@@ -42,7 +42,7 @@ pub struct Ask {
     pub tried: Vec<NodeName>,
 }
 
-impl Ask {
+impl Assignment {
     /// Returns a request for the first page, without shards yet.
     fn of(target: Target, tried: Vec<NodeName>) -> Self {
         let Target { name: node, address, .. } = target;
@@ -56,7 +56,7 @@ impl Ask {
     }
 }
 
-impl Asked {
+impl Plan {
     /// Plans a search by the shard map, or continues the one of the request's cursor.
     ///
     /// # Errors
@@ -75,26 +75,26 @@ impl Asked {
                 false => vec![Skipped {
                     reason: SkipReason::ShardUnavailable,
                     message: "the pages before were without these shards".to_owned(),
-                    items: named(missing.iter().copied()),
+                    items: shard_names(missing.iter().copied()),
                 }],
             };
             let (repeats, united) = (cursor.repeats.clone(), cursor.united);
-            let asks = resumed(cluster, cursor)?;
-            return Ok(Self { request: hash, asks, missing, skipped, repeats, united });
+            let assignments = resumed(cluster, cursor)?;
+            return Ok(Self { request: hash, assignments, missing, skipped, repeats, united });
         }
         let plan = cluster.router().plan_search();
-        let asks = plan.by_node.iter().map(|(target, shards)| Ask {
+        let assignments = plan.by_node.iter().map(|(target, shards)| Assignment {
             shards: shards.iter().map(|(shard, epoch)| (shard.0, epoch.0)).collect(),
-            ..Ask::of(target.clone(), Vec::new())
+            ..Assignment::of(target.clone(), Vec::new())
         });
-        let asks = asks.collect();
+        let assignments = assignments.collect();
         let skipped = unavailable(&plan.unavailable);
         let missing = plan.unavailable.iter().map(|(shard, _)| shard.0).collect();
-        Ok(Self { request: hash, asks, missing, skipped, repeats: Vec::new(), united: 0 })
+        Ok(Self { request: hash, assignments, missing, skipped, repeats: Vec::new(), united: 0 })
     }
 }
 
-pub fn named(shards: impl Iterator<Item = u32>) -> Vec<String> {
+pub fn shard_names(shards: impl Iterator<Item = u32>) -> Vec<String> {
     shards.map(|shard| format!("shard {shard}")).collect()
 }
 
@@ -105,27 +105,27 @@ fn unavailable(shards: &[(ShardId, Unavailable)]) -> Vec<Skipped> {
         1 => format!("a shard is not served: {why}"),
         more => format!("{more} shards are not served, the first since {why}"),
     };
-    let items = named(shards.iter().map(|(shard, _)| shard.0));
+    let items = shard_names(shards.iter().map(|(shard, _)| shard.0));
     vec![Skipped { reason: SkipReason::ShardUnavailable, message, items }]
 }
 
 /// Returns the requests that continue a cursor, to the same nodes or to others that hold the same
 /// shards. Each node checks itself whether it still has the snapshots.
-fn resumed(cluster: &Arc<Cluster>, cursor: ClusterCursor) -> Result<Vec<Ask>, GatherError> {
-    let asks = cursor.parts.into_iter().map(|part| {
+fn resumed(cluster: &Arc<Cluster>, cursor: ClusterCursor) -> Result<Vec<Assignment>, GatherError> {
+    let assignments = cursor.parts.into_iter().map(|part| {
         let (window, within) = place_of(&part.cursor).ok_or(SearchError::BadCursor)?;
         let shards: Vec<u32> = part.shards.iter().map(|(shard, _)| *shard).collect();
         let holders = holders_of_all(cluster, &shards, &[]);
         let place = holders.iter().position(|target| target.name == part.node).unwrap_or(0);
         let target = holders.into_iter().nth(place).ok_or(SearchError::ExpiredCursor)?;
-        Ok(Ask {
+        Ok(Assignment {
             shards: with_epochs(cluster, &shards),
             cursor: Some(part.cursor),
             begin: Place { window, within },
-            ..Ask::of(target, Vec::new())
+            ..Assignment::of(target, Vec::new())
         })
     });
-    asks.collect()
+    assignments.collect()
 }
 
 fn with_epochs(cluster: &Cluster, shards: &[u32]) -> Wanted {
@@ -152,19 +152,19 @@ fn holders_of_all(cluster: &Cluster, shards: &[u32], tried: &[NodeName]) -> Vec<
 /// Returns requests to other nodes for shards that a node failed to search, and the shards that no
 /// other node holds. Pages after the first continue one node's results, so another node must hold
 /// all of its shards.
-pub fn instead(cluster: &Arc<Cluster>, ask: &Ask, shards: &[u32]) -> (Vec<Ask>, Vec<u32>) {
-    let tried = ask.all_tried();
-    if ask.cursor.is_some() {
+pub fn replacements(cluster: &Arc<Cluster>, assignment: &Assignment, shards: &[u32]) -> (Vec<Assignment>, Vec<u32>) {
+    let tried = assignment.all_tried();
+    if assignment.cursor.is_some() {
         let other = holders_of_all(cluster, shards, &tried).into_iter().next();
         return match other {
             Some(Target { name: node, address, .. }) => {
                 let shards = with_epochs(cluster, shards);
-                (vec![Ask { node, address, shards, tried, ..ask.clone() }], Vec::new())
+                (vec![Assignment { node, address, shards, tried, ..assignment.clone() }], Vec::new())
             }
             None => (Vec::new(), shards.to_vec()),
         };
     }
-    let (mut asks, mut left): (Vec<Ask>, _) = (Vec::new(), Vec::new());
+    let (mut assignments, mut left): (Vec<Assignment>, _) = (Vec::new(), Vec::new());
     for shard in shards {
         let (holders, epoch) = cluster.router().holders(ShardId(*shard));
         let other = holders.into_iter().find(|target| !tried.contains(&target.name));
@@ -172,11 +172,11 @@ pub fn instead(cluster: &Arc<Cluster>, ask: &Ask, shards: &[u32]) -> (Vec<Ask>, 
             left.push(*shard);
             continue;
         };
-        let place = asks.iter().position(|other| other.node == target.name).unwrap_or_else(|| {
-            asks.push(Ask::of(target, tried.clone()));
-            asks.len() - 1
+        let place = assignments.iter().position(|other| other.node == target.name).unwrap_or_else(|| {
+            assignments.push(Assignment::of(target, tried.clone()));
+            assignments.len() - 1
         });
-        asks[place].shards.insert(*shard, epoch.0);
+        assignments[place].shards.insert(*shard, epoch.0);
     }
-    (asks, left)
+    (assignments, left)
 }

@@ -17,10 +17,10 @@ use tonic::{Code, Status};
 use tracing::Instrument;
 use uuid::Uuid;
 
-use super::held::Away;
-use super::part::{CancelOnDrop, Parts};
-use super::plan::Ask;
-use super::{Begin, Failed, GatherError, Part};
+use super::shards::UnservedShard;
+use super::part::{CancelOnDrop, MessageStream};
+use super::plan::Assignment;
+use super::{Begin, Failed, GatherError, Message};
 use crate::api::json;
 use crate::api::problem::Refusal;
 use crate::cluster::Cluster;
@@ -38,70 +38,70 @@ pub fn start(
     cluster: &Arc<Cluster>,
     caller: &Caller,
     request: SearchRequest,
-    ask: &Ask,
+    assignment: &Assignment,
     until: Instant,
-) -> Parts {
+) -> MessageStream {
     let (sender, parts) = mpsc::channel(PARTS_AHEAD);
     let (more, wanted_more) = mpsc::channel(1);
     let guard = CancelOnDrop::new(request.cancel.clone());
-    let client = cluster.client(&ask.node, &ask.address);
+    let client = cluster.client(&assignment.node, &assignment.address);
     let left = until.saturating_duration_since(Instant::now());
-    let message = message(caller, &request, ask, left);
+    let message = message(caller, &request, assignment, left);
     let has_signed_in = caller.sign_in != SignIn::Local;
     let patience = cluster.patience();
-    let heard = Arc::new(AtomicBool::new(false));
-    let hearing = Hearing {
+    let responded = Arc::new(AtomicBool::new(false));
+    let timer = LatencyTimer {
         cluster: Arc::clone(cluster),
-        node: ask.node.clone(),
-        heard: Arc::clone(&heard),
+        node: assignment.node.clone(),
+        responded: Arc::clone(&responded),
         since: Instant::now(),
         has_signed_in,
     };
     let span = tracing::debug_span!(
         "search on another node",
         otel.kind = "client",
-        node = %ask.node,
-        shards = ask.shards.len()
+        node = %assignment.node,
+        shards = assignment.shards.len()
     );
-    let asking = async move {
-        let asking = async {
+    let call = async move {
+        let call = async {
             let to = (&sender, wanted_more);
-            match ask_node(client, message, (left, patience), &hearing, to).await {
+            match ask_node(client, message, (left, patience), &timer, to).await {
                 Ok(()) => {}
                 Err(failed) => {
                     traces::failed(|| match &failed {
                         // The reason may quote the query, which must not appear in traces.
-                        Failed::Refused(_) => format!("{} refuses", hearing.node),
-                        failed => failed.message(&hearing.node),
+                        Failed::Refused(_) => format!("{} refuses", timer.node),
+                        failed => failed.message(&timer.node),
                     });
-                    drop(sender.send(Part::Failed(failed)).await);
+                    drop(sender.send(Message::Failed(failed)).await);
                 }
             }
         };
         // Dropping the call cancels the search on the other node.
         tokio::select! {
-            () = asking => {}
+            () = call => {}
             () = sender.closed() => {}
         }
     };
-    tokio::spawn(asking.instrument(span));
-    Parts { parts, heard, more, _guard: guard }
+    tokio::spawn(call.instrument(span));
+    MessageStream { parts, responded, more, _guard: guard }
 }
 
 /// Records the time to the first results, for metrics and hedging.
-struct Hearing {
+struct LatencyTimer {
     cluster: Arc<Cluster>,
     node: NodeName,
-    heard: Arc<AtomicBool>,
+    responded: Arc<AtomicBool>,
     since: Instant,
     /// Whether the caller has signed in, so that the node must check permissions.
     has_signed_in: bool,
 }
 
-impl Hearing {
-    fn of(&self, part: &Part) {
-        if matches!(part, Part::Ranked(_) | Part::Paused(_) | Part::End(_))
-            && !self.heard.swap(true, Ordering::AcqRel)
+impl LatencyTimer {
+    fn observe(&self, part: &Message) {
+        if matches!(part, Message::Ranked(_) | Message::Paused(_) | Message::End(_))
+            && !self.responded.swap(true, Ordering::AcqRel)
         {
             let elapsed = self.since.elapsed();
             self.cluster.hedging().answered_after(elapsed);
@@ -111,10 +111,10 @@ impl Hearing {
     }
 }
 
-impl Drop for Hearing {
+impl Drop for LatencyTimer {
     fn drop(&mut self) {
-        // Also record nodes that failed, or whose rivals were faster.
-        if !self.heard.load(Ordering::Acquire) {
+        // Also record nodes that failed, or whose hedged calls were faster.
+        if !self.responded.load(Ordering::Acquire) {
             self.cluster.metrics().waited_for(self.node.as_str(), self.since.elapsed());
         }
     }
@@ -123,7 +123,7 @@ impl Drop for Hearing {
 fn message(
     caller: &Caller,
     request: &SearchRequest,
-    ask: &Ask,
+    assignment: &Assignment,
     left: Duration,
 ) -> proto::SearchRequest {
     let deadline = request.limits.deadline.min(left);
@@ -140,7 +140,7 @@ fn message(
         facets: request.facets,
         explain: request.explain,
         require_complete: request.require_complete,
-        shards: ask
+        shards: assignment
             .shards
             .iter()
             .map(|(shard, epoch)| proto::ShardAt { shard: *shard, epoch: *epoch })
@@ -157,7 +157,7 @@ fn message(
 }
 
 /// Wraps a message for another node, with the headers of the current trace.
-pub fn called<T>(message: T) -> tonic::Request<T> {
+pub fn traced_request<T>(message: T) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
     for (name, value) in traces::passed_on() {
         if let (Ok(name), Ok(value)) = (AsciiMetadataKey::from_str(&name), value.parse()) {
@@ -171,12 +171,12 @@ async fn ask_node(
     client: Result<NodeClient, Status>,
     message: proto::SearchRequest,
     (left, patience): (Duration, Duration),
-    hearing: &Hearing,
-    (sender, mut wanted_more): (&mpsc::Sender<Part>, mpsc::Receiver<()>),
+    timer: &LatencyTimer,
+    (sender, mut wanted_more): (&mpsc::Sender<Message>, mpsc::Receiver<()>),
 ) -> Result<(), Failed> {
     let mut client = client.map_err(failed)?;
     let search = message.search;
-    let mut request = called(message);
+    let mut request = traced_request(message);
     request.set_timeout(left);
     let patience = patience.min(left);
     let answered = timeout(patience, client.search(request)).await.map_err(|_| Failed::Silent)?;
@@ -190,10 +190,10 @@ async fn ask_node(
             }
         };
         let Some(part) = part.map_err(|_| Failed::Silent)?.map_err(failed)? else { break };
-        let part = decoded(part, hearing.has_signed_in);
+        let part = decoded(part, timer.has_signed_in);
         let part = part.map_err(|what| Failed::Broken(what.to_owned()))?;
-        hearing.of(&part);
-        let ended = matches!(part, Part::End(_));
+        timer.observe(&part);
+        let ended = matches!(part, Message::End(_));
         if sender.send(part).await.is_err() || ended {
             return Ok(());
         }
@@ -220,30 +220,30 @@ fn failed(status: Status) -> Failed {
 }
 
 /// Decodes a message. Refuses a node without access control if the caller has signed in.
-fn decoded(part: proto::SearchPart, has_signed_in: bool) -> Result<Part, &'static str> {
+fn decoded(part: proto::SearchPart, has_signed_in: bool) -> Result<Message, &'static str> {
     const MALFORMED: &str = "it sent what is no part of an answer";
     // Nodes of a later version may send other messages, which count as signs of life.
-    let Some(part) = part.part else { return Ok(Part::Progress(None)) };
+    let Some(part) = part.part else { return Ok(Message::Progress(None)) };
     Ok(match part {
-        search_part::Part::Found(found) => Part::Ranked(ranked(found).ok_or(MALFORMED)?),
-        search_part::Part::InParts(found) => Part::InParts(ranked(found).ok_or(MALFORMED)?),
+        search_part::Part::Found(found) => Message::Ranked(ranked(found).ok_or(MALFORMED)?),
+        search_part::Part::InParts(found) => Message::InParts(ranked(found).ok_or(MALFORMED)?),
         search_part::Part::Begin(begin) if has_signed_in && !begin.for_caller => {
             return Err(WITHOUT_ACCESS);
         }
         search_part::Part::Begin(begin) => {
             let away = begin.away.into_iter();
-            let away = away.map(|away| Away { shard: away.shard, elsewhere: away.elsewhere });
+            let away = away.map(|away| UnservedShard { shard: away.shard, elsewhere: away.elsewhere });
             let (map_version, pinned) = (begin.map_version, begin.pinned);
-            Part::Begin(Begin { map_version, away: away.collect(), pinned })
+            Message::Begin(Begin { map_version, away: away.collect(), pinned })
         }
         search_part::Part::Progress(progress) => {
-            Part::Progress(progress.known.then_some(Progress {
+            Message::Progress(progress.known.then_some(Progress {
                 verified: progress.verified,
                 candidates: progress.candidates,
             }))
         }
-        search_part::Part::End(end) => Part::End(Box::new(ending(end).ok_or(MALFORMED)?)),
-        search_part::Part::Paused(end) => Part::Paused(Box::new(ending(end).ok_or(MALFORMED)?)),
+        search_part::Part::End(end) => Message::End(Box::new(ending(end).ok_or(MALFORMED)?)),
+        search_part::Part::Paused(end) => Message::Paused(Box::new(ending(end).ok_or(MALFORMED)?)),
     })
 }
 
@@ -286,26 +286,26 @@ fn encoded_ending(end: &Ending) -> proto::End {
 }
 
 /// Encodes a message. `for_caller` states whether this node has access control.
-pub fn encoded(part: Part, for_caller: bool) -> Result<proto::SearchPart, Failed> {
+pub fn encoded(part: Message, for_caller: bool) -> Result<proto::SearchPart, Failed> {
     let part = match part {
-        Part::Ranked(ranked) => search_part::Part::Found(encoded_ranked(ranked)),
-        Part::InParts(ranked) => search_part::Part::InParts(encoded_ranked(ranked)),
-        Part::Begin(Begin { map_version, away, pinned }) => {
+        Message::Ranked(ranked) => search_part::Part::Found(encoded_ranked(ranked)),
+        Message::InParts(ranked) => search_part::Part::InParts(encoded_ranked(ranked)),
+        Message::Begin(Begin { map_version, away, pinned }) => {
             let away = away.into_iter();
             let away =
                 away.map(|away| proto::Away { shard: away.shard, elsewhere: away.elsewhere });
             let away = away.collect();
             search_part::Part::Begin(proto::Begin { map_version, away, pinned, for_caller })
         }
-        Part::Progress(None) => search_part::Part::Progress(proto::Progress::default()),
-        Part::Progress(Some(progress)) => search_part::Part::Progress(proto::Progress {
+        Message::Progress(None) => search_part::Part::Progress(proto::Progress::default()),
+        Message::Progress(Some(progress)) => search_part::Part::Progress(proto::Progress {
             known: true,
             verified: progress.verified,
             candidates: progress.candidates,
         }),
-        Part::Paused(end) => search_part::Part::Paused(encoded_ending(&end)),
-        Part::End(end) => search_part::Part::End(encoded_ending(&end)),
-        Part::Failed(failed) => return Err(failed),
+        Message::Paused(end) => search_part::Part::Paused(encoded_ending(&end)),
+        Message::End(end) => search_part::Part::End(encoded_ending(&end)),
+        Message::Failed(failed) => return Err(failed),
     };
     Ok(proto::SearchPart { part: Some(part) })
 }
@@ -318,8 +318,8 @@ mod tests {
     #[test]
     fn nodes_without_access_control_answer_nobody_who_has_signed_in() {
         let begin = || Begin { map_version: 7, away: Vec::new(), pinned: String::new() };
-        let guarded = encoded(Part::Begin(begin()), true).unwrap();
-        let open = encoded(Part::Begin(begin()), false).unwrap();
+        let guarded = encoded(Message::Begin(begin()), true).unwrap();
+        let open = encoded(Message::Begin(begin()), false).unwrap();
         let old = proto::Begin { map_version: 7, ..Default::default() };
         let old = proto::SearchPart { part: Some(search_part::Part::Begin(old)) };
         assert!(decoded(guarded, true).is_ok());

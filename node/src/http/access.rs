@@ -27,7 +27,7 @@ use crate::access::{Access, SignInFailure, attributes_of};
 use crate::telemetry::request::current;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Admits {
+enum Requirement {
     /// Needs no sign-in.
     Everyone,
     /// Needs a sign-in. The response contains only what the caller may see.
@@ -38,101 +38,101 @@ enum Admits {
 }
 
 /// The permission that each route needs. Routes that are not listed are refused.
-const ROUTES: &[(&str, &str, Admits)] = &[
-    ("GET", "/livez", Admits::Everyone),
-    ("GET", "/readyz", Admits::Everyone),
-    ("GET", "/openapi.json", Admits::Everyone),
+const ROUTES: &[(&str, &str, Requirement)] = &[
+    ("GET", "/livez", Requirement::Everyone),
+    ("GET", "/readyz", Requirement::Everyone),
+    ("GET", "/openapi.json", Requirement::Everyone),
     // The handler accepts this only from the local machine.
-    ("POST", "/internal/shutdown", Admits::Everyone),
-    ("GET", "/metrics", Admits::For(Action::ViewMetrics)),
-    ("GET", "/api/v1/search", Admits::Callers),
-    ("POST", "/api/v1/search", Admits::Callers),
-    ("GET", "/api/v1/search/stream", Admits::Callers),
-    ("POST", "/api/search", Admits::Callers),
-    ("POST", "/api/list", Admits::Callers),
+    ("POST", "/internal/shutdown", Requirement::Everyone),
+    ("GET", "/metrics", Requirement::For(Action::ViewMetrics)),
+    ("GET", "/api/v1/search", Requirement::Callers),
+    ("POST", "/api/v1/search", Requirement::Callers),
+    ("GET", "/api/v1/search/stream", Requirement::Callers),
+    ("POST", "/api/search", Requirement::Callers),
+    ("POST", "/api/list", Requirement::Callers),
     // The handler requests the file on behalf of the caller, which checks the permission.
-    ("GET", "/print", Admits::Callers),
-    ("POST", "/zoekt.webserver.v1.WebserverService/{method}", Admits::Callers),
-    ("GET", "/.api/search/stream", Admits::Callers),
-    ("POST", "/.api/graphql", Admits::Callers),
-    ("GET", "/api/v1/repos", Admits::Callers),
-    ("POST", "/api/v1/repos", Admits::For(Action::AddRepository)),
-    ("GET", "/api/v1/repos/{id}", Admits::For(Action::SearchRepository)),
+    ("GET", "/print", Requirement::Callers),
+    ("POST", "/zoekt.webserver.v1.WebserverService/{method}", Requirement::Callers),
+    ("GET", "/.api/search/stream", Requirement::Callers),
+    ("POST", "/.api/graphql", Requirement::Callers),
+    ("GET", "/api/v1/repos", Requirement::Callers),
+    ("POST", "/api/v1/repos", Requirement::For(Action::AddRepository)),
+    ("GET", "/api/v1/repos/{id}", Requirement::For(Action::SearchRepository)),
     // A change is equivalent to removing the repository and adding it again. The handler checks the
     // permission to add.
-    ("PATCH", "/api/v1/repos/{id}", Admits::For(Action::RemoveRepository)),
-    ("DELETE", "/api/v1/repos/{id}", Admits::For(Action::RemoveRepository)),
-    ("POST", "/api/v1/repos/{id}/sync", Admits::For(Action::SyncRepository)),
-    ("POST", "/api/v1/repos/{id}/reindex", Admits::For(Action::ReindexRepository)),
-    ("POST", "/api/v1/repos/{id}/archive", Admits::For(Action::ArchiveRepository)),
-    ("POST", "/api/v1/repos/{id}/restore", Admits::For(Action::ArchiveRepository)),
-    ("PUT", "/api/v1/repos/{id}/pin", Admits::For(Action::ArchiveRepository)),
-    ("DELETE", "/api/v1/repos/{id}/pin", Admits::For(Action::ArchiveRepository)),
-    ("GET", "/api/v1/repos/{id}/transitions", Admits::For(Action::SearchRepository)),
-    ("GET", "/api/v1/repos/{id}/not-indexed", Admits::For(Action::ReadRepository)),
-    ("GET", "/api/v1/repos/{id}/events", Admits::For(Action::SearchRepository)),
-    ("GET", "/api/v1/repos/{id}/file", Admits::For(Action::ReadRepository)),
-    ("GET", "/api/v1/repos/{id}/tree", Admits::For(Action::ReadRepository)),
-    ("GET", "/api/v1/repos/{id}/history", Admits::For(Action::ReadRepository)),
-    ("GET", "/api/v1/repos/{id}/blame", Admits::For(Action::ReadRepository)),
-    ("GET", "/api/v1/usage", Admits::For(Action::ViewUsage)),
-    ("GET", "/api/v1/requests", Admits::Callers),
-    ("POST", "/api/v1/requests", Admits::For(Action::RequestRepository)),
-    ("GET", "/api/v1/requests/{id}", Admits::For(Action::ViewRequest)),
-    ("POST", "/api/v1/requests/{id}/approve", Admits::For(Action::ApproveRepository)),
-    ("POST", "/api/v1/requests/{id}/reject", Admits::For(Action::RejectRepository)),
+    ("PATCH", "/api/v1/repos/{id}", Requirement::For(Action::RemoveRepository)),
+    ("DELETE", "/api/v1/repos/{id}", Requirement::For(Action::RemoveRepository)),
+    ("POST", "/api/v1/repos/{id}/sync", Requirement::For(Action::SyncRepository)),
+    ("POST", "/api/v1/repos/{id}/reindex", Requirement::For(Action::ReindexRepository)),
+    ("POST", "/api/v1/repos/{id}/archive", Requirement::For(Action::ArchiveRepository)),
+    ("POST", "/api/v1/repos/{id}/restore", Requirement::For(Action::ArchiveRepository)),
+    ("PUT", "/api/v1/repos/{id}/pin", Requirement::For(Action::ArchiveRepository)),
+    ("DELETE", "/api/v1/repos/{id}/pin", Requirement::For(Action::ArchiveRepository)),
+    ("GET", "/api/v1/repos/{id}/transitions", Requirement::For(Action::SearchRepository)),
+    ("GET", "/api/v1/repos/{id}/not-indexed", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/events", Requirement::For(Action::SearchRepository)),
+    ("GET", "/api/v1/repos/{id}/file", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/tree", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/history", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/blame", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/usage", Requirement::For(Action::ViewUsage)),
+    ("GET", "/api/v1/requests", Requirement::Callers),
+    ("POST", "/api/v1/requests", Requirement::For(Action::RequestRepository)),
+    ("GET", "/api/v1/requests/{id}", Requirement::For(Action::ViewRequest)),
+    ("POST", "/api/v1/requests/{id}/approve", Requirement::For(Action::ApproveRepository)),
+    ("POST", "/api/v1/requests/{id}/reject", Requirement::For(Action::RejectRepository)),
     // The handler checks that the caller made the request.
-    ("POST", "/api/v1/requests/{id}/cancel", Admits::For(Action::RequestRepository)),
-    ("GET", "/api/v1/cluster", Admits::For(Action::ViewCluster)),
-    ("GET", "/api/v1/cluster/nodes", Admits::For(Action::ViewCluster)),
-    ("DELETE", "/api/v1/cluster/nodes/{name}", Admits::For(Action::OperateCluster)),
-    ("POST", "/api/v1/cluster/nodes/{name}/drain", Admits::For(Action::OperateCluster)),
-    ("DELETE", "/api/v1/cluster/nodes/{name}/drain", Admits::For(Action::OperateCluster)),
-    ("POST", "/api/v1/cluster/recover", Admits::For(Action::OperateCluster)),
-    ("GET", "/api/v1/cluster/shards", Admits::For(Action::ViewCluster)),
-    ("GET", "/api/v1/cluster/shards/{shard}", Admits::For(Action::ViewCluster)),
-    ("POST", "/api/v1/cluster/shards/{shard}/move", Admits::For(Action::OperateCluster)),
-    ("POST", "/api/v1/cluster/shards/{shard}/pin", Admits::For(Action::OperateCluster)),
-    ("POST", "/api/v1/cluster/rebalance", Admits::For(Action::OperateCluster)),
-    ("POST", "/api/v1/login", Admits::Everyone),
-    ("POST", "/api/v1/login/poll", Admits::Everyone),
-    ("POST", "/api/v1/login/refresh", Admits::Everyone),
-    ("GET", "/api/v1/me", Admits::Callers),
+    ("POST", "/api/v1/requests/{id}/cancel", Requirement::For(Action::RequestRepository)),
+    ("GET", "/api/v1/cluster", Requirement::For(Action::ViewCluster)),
+    ("GET", "/api/v1/cluster/nodes", Requirement::For(Action::ViewCluster)),
+    ("DELETE", "/api/v1/cluster/nodes/{name}", Requirement::For(Action::OperateCluster)),
+    ("POST", "/api/v1/cluster/nodes/{name}/drain", Requirement::For(Action::OperateCluster)),
+    ("DELETE", "/api/v1/cluster/nodes/{name}/drain", Requirement::For(Action::OperateCluster)),
+    ("POST", "/api/v1/cluster/recover", Requirement::For(Action::OperateCluster)),
+    ("GET", "/api/v1/cluster/shards", Requirement::For(Action::ViewCluster)),
+    ("GET", "/api/v1/cluster/shards/{shard}", Requirement::For(Action::ViewCluster)),
+    ("POST", "/api/v1/cluster/shards/{shard}/move", Requirement::For(Action::OperateCluster)),
+    ("POST", "/api/v1/cluster/shards/{shard}/pin", Requirement::For(Action::OperateCluster)),
+    ("POST", "/api/v1/cluster/rebalance", Requirement::For(Action::OperateCluster)),
+    ("POST", "/api/v1/login", Requirement::Everyone),
+    ("POST", "/api/v1/login/poll", Requirement::Everyone),
+    ("POST", "/api/v1/login/refresh", Requirement::Everyone),
+    ("GET", "/api/v1/me", Requirement::Callers),
     // The handlers allow access to the tokens of others only with another permission.
-    ("GET", "/api/v1/tokens", Admits::For(Action::ManageOwnTokens)),
-    ("POST", "/api/v1/tokens", Admits::For(Action::ManageOwnTokens)),
-    ("DELETE", "/api/v1/tokens/{id}", Admits::For(Action::ManageOwnTokens)),
-    ("GET", "/api/v1/connections", Admits::For(Action::ManageConnections)),
-    ("POST", "/api/v1/connections", Admits::For(Action::ManageConnections)),
-    ("GET", "/api/v1/connections/{id}", Admits::For(Action::ManageConnections)),
-    ("DELETE", "/api/v1/connections/{id}", Admits::For(Action::ManageConnections)),
-    ("POST", "/api/v1/connections/{id}/sync", Admits::For(Action::ManageConnections)),
+    ("GET", "/api/v1/tokens", Requirement::For(Action::ManageOwnTokens)),
+    ("POST", "/api/v1/tokens", Requirement::For(Action::ManageOwnTokens)),
+    ("DELETE", "/api/v1/tokens/{id}", Requirement::For(Action::ManageOwnTokens)),
+    ("GET", "/api/v1/connections", Requirement::For(Action::ManageConnections)),
+    ("POST", "/api/v1/connections", Requirement::For(Action::ManageConnections)),
+    ("GET", "/api/v1/connections/{id}", Requirement::For(Action::ManageConnections)),
+    ("DELETE", "/api/v1/connections/{id}", Requirement::For(Action::ManageConnections)),
+    ("POST", "/api/v1/connections/{id}/sync", Requirement::For(Action::ManageConnections)),
     // The handler checks the signature, which uses the connection's secret.
-    ("POST", "/hooks/{kind}/{connection}", Admits::Everyone),
-    ("GET", "/api/v1/credentials", Admits::For(Action::ManageCredentials)),
-    ("POST", "/api/v1/credentials", Admits::For(Action::ManageCredentials)),
-    ("PUT", "/api/v1/credentials/{id}", Admits::For(Action::ManageCredentials)),
-    ("DELETE", "/api/v1/credentials/{id}", Admits::For(Action::ManageCredentials)),
-    ("POST", "/api/v1/credentials/{id}/test", Admits::For(Action::ManageCredentials)),
-    ("GET", "/api/v1/policies", Admits::For(Action::ViewPolicies)),
-    ("PUT", "/api/v1/policies", Admits::For(Action::ChangePolicies)),
-    ("GET", "/api/v1/policies/versions", Admits::For(Action::ViewPolicies)),
-    ("POST", "/api/v1/policies/check", Admits::For(Action::ViewPolicies)),
+    ("POST", "/hooks/{kind}/{connection}", Requirement::Everyone),
+    ("GET", "/api/v1/credentials", Requirement::For(Action::ManageCredentials)),
+    ("POST", "/api/v1/credentials", Requirement::For(Action::ManageCredentials)),
+    ("PUT", "/api/v1/credentials/{id}", Requirement::For(Action::ManageCredentials)),
+    ("DELETE", "/api/v1/credentials/{id}", Requirement::For(Action::ManageCredentials)),
+    ("POST", "/api/v1/credentials/{id}/test", Requirement::For(Action::ManageCredentials)),
+    ("GET", "/api/v1/policies", Requirement::For(Action::ViewPolicies)),
+    ("PUT", "/api/v1/policies", Requirement::For(Action::ChangePolicies)),
+    ("GET", "/api/v1/policies/versions", Requirement::For(Action::ViewPolicies)),
+    ("POST", "/api/v1/policies/check", Requirement::For(Action::ViewPolicies)),
     // OPAL's client checks without a token whether the server responds.
-    ("GET", "/v1/", Admits::Everyone),
-    ("GET", "/v1/policies", Admits::For(Action::ViewPolicies)),
-    ("PUT", "/v1/policies/{id}", Admits::For(Action::ChangePolicies)),
-    ("DELETE", "/v1/policies/{id}", Admits::For(Action::ChangePolicies)),
-    ("PUT", "/v1/data", Admits::For(Action::ChangePolicies)),
-    ("GET", "/api/v1/audit", Admits::For(Action::ViewAudit)),
-    ("GET", "/api/v1/audit/verify", Admits::For(Action::ViewAudit)),
+    ("GET", "/v1/", Requirement::Everyone),
+    ("GET", "/v1/policies", Requirement::For(Action::ViewPolicies)),
+    ("PUT", "/v1/policies/{id}", Requirement::For(Action::ChangePolicies)),
+    ("DELETE", "/v1/policies/{id}", Requirement::For(Action::ChangePolicies)),
+    ("PUT", "/v1/data", Requirement::For(Action::ChangePolicies)),
+    ("GET", "/api/v1/audit", Requirement::For(Action::ViewAudit)),
+    ("GET", "/api/v1/audit/verify", Requirement::For(Action::ViewAudit)),
 ];
 
-fn admits(method: &Method, route: &str) -> Option<Admits> {
+fn requirement(method: &Method, route: &str) -> Option<Requirement> {
     // Axum answers HEAD with the handler of GET.
     let method = if method == Method::HEAD { "GET" } else { method.as_str() };
     let found = ROUTES.iter().find(|(of, path, _)| *of == method && *path == route);
-    found.map(|(.., admits)| *admits)
+    found.map(|(.., requirement)| *requirement)
 }
 
 /// The signed-in visitor of a web page, on whose behalf the page calls the API.
@@ -141,7 +141,7 @@ pub struct SignedIn(pub Arc<Caller>);
 
 /// Extracts the caller of a request.
 #[derive(Clone, Debug)]
-pub struct By {
+pub struct Authorized {
     pub caller: Arc<Caller>,
     /// The route's action, if it has exactly one.
     action: Option<Action>,
@@ -151,7 +151,7 @@ pub struct By {
     is_recorded: Arc<AtomicBool>,
 }
 
-impl<S: Send + Sync> FromRequestParts<S> for By {
+impl<S: Send + Sync> FromRequestParts<S> for Authorized {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
@@ -160,7 +160,7 @@ impl<S: Send + Sync> FromRequestParts<S> for By {
     }
 }
 
-impl By {
+impl Authorized {
     /// Finds a repository by id, name or URL, and checks the route's action on it. A repository
     /// that the caller may not find is reported as missing.
     pub async fn repository(&self, state: &AppState, what: &str) -> Result<Repository, Problem> {
@@ -226,13 +226,13 @@ pub async fn admit(
     let Some(route) = request.extensions().get::<MatchedPath>().cloned() else {
         return next.run(request).await;
     };
-    let Some(admits) = admits(request.method(), route.as_str()) else {
+    let Some(requirement) = requirement(request.method(), route.as_str()) else {
         return not_allowed(route.as_str());
     };
-    let action = match admits {
-        Admits::Everyone => return next.run(request).await,
-        Admits::Callers => None,
-        Admits::For(action) => Some(action),
+    let action = match requirement {
+        Requirement::Everyone => return next.run(request).await,
+        Requirement::Callers => None,
+        Requirement::For(action) => Some(action),
     };
     let forwarded = request.extensions().get::<Forwarded>();
     // The forwarding node has already recorded its decision.
@@ -258,7 +258,7 @@ pub async fn admit(
     // Searches may use POST, but change nothing.
     is_recorded |= action.is_none();
     let operation = objects::operation(request.method(), route.as_str());
-    let by = By { caller, action, operation, is_recorded: Arc::new(is_recorded.into()) };
+    let by = Authorized { caller, action, operation, is_recorded: Arc::new(is_recorded.into()) };
     let resource = match action.map(Action::resource) {
         Some(ResourceKind::Tenant) => Some(Resource::Tenant(&by.caller.tenant)),
         Some(ResourceKind::Cluster) => Some(Resource::Cluster),

@@ -14,13 +14,13 @@ use super::search::of_one_kind;
 use crate::api::search::{Alert, Corrected, SearchAnswer, SearchResult, Span};
 
 /// Time limit for all searches that advice needs.
-const LONGEST: Duration = Duration::from_secs(3);
+const TIME_LIMIT: Duration = Duration::from_secs(3);
 /// Maximum number of qualifiers that are checked.
-const MOST_CONDITIONS: usize = 8;
+const MAX_CONDITIONS: usize = 8;
 /// Maximum number of repositories among which the nearest name is chosen.
-const MOST_NAMES: usize = 10_000;
+const MAX_NAMES: usize = 10_000;
 /// Minimum similarity of a suggested name (Jaro-Winkler, 0 to 1).
-const ALIKE: f64 = 0.8;
+const MIN_SIMILARITY: f64 = 0.8;
 
 /// Adds advice to an answer without results.
 pub fn advise(
@@ -35,22 +35,22 @@ pub fn advise(
         return;
     }
     let spent = Duration::from_secs_f64(stats.duration_ms.max(0.0) / 1e3);
-    let left = request.limits.deadline.saturating_sub(spent).min(LONGEST);
-    let further = Further { state, caller, request, until: Instant::now() + left };
-    further.correct(answer);
+    let left = request.limits.deadline.saturating_sub(spent).min(TIME_LIMIT);
+    let advisor = Advisor { state, caller, request, until: Instant::now() + left };
+    advisor.correct(answer);
     if answer.corrected.is_none() {
-        further.explain(answer);
+        advisor.explain(answer);
     }
 }
 
-struct Further<'a> {
+struct Advisor<'a> {
     state: &'a Arc<AppState>,
     caller: &'a Caller,
     request: &'a SearchRequest,
     until: Instant,
 }
 
-impl Further<'_> {
+impl Advisor<'_> {
     /// Runs another query. Returns `None` if it fails or no time is left.
     fn search(
         &self,
@@ -103,7 +103,7 @@ impl Further<'_> {
 
     /// Adds an alert for each qualifier that matches nothing on its own.
     fn explain(&self, answer: &mut SearchAnswer) {
-        for condition in conditions(&self.request.query).into_iter().take(MOST_CONDITIONS) {
+        for condition in conditions(&self.request.query).into_iter().take(MAX_CONDITIONS) {
             let written = &self.request.query[condition.position.clone()];
             let query = match condition.on {
                 ConditionOn::Repository | ConditionOn::Organisation => {
@@ -172,7 +172,7 @@ impl Further<'_> {
 
     /// Returns names taken from the repositories that the caller may find.
     fn repositories(&self, names: impl Fn(SearchResult) -> Vec<String>) -> Vec<String> {
-        let found = self.search("type:repo", MOST_NAMES, false);
+        let found = self.search("type:repo", MAX_NAMES, false);
         let results = found.map(|(results, _)| results).unwrap_or_default();
         let mut names: Vec<String> = results.into_iter().flat_map(names).collect();
         names.sort_unstable();
@@ -223,7 +223,7 @@ fn nearest<'a>(typed: &str, names: &'a [String]) -> Option<&'a str> {
         let part = strsim::jaro_winkler(&last(&typed), &last(&name));
         strsim::jaro_winkler(&typed, &name).max(part)
     };
-    let scored = names.iter().map(|name| (score(name), name)).filter(|(score, _)| *score >= ALIKE);
+    let scored = names.iter().map(|name| (score(name), name)).filter(|(score, _)| *score >= MIN_SIMILARITY);
     let best = scored.max_by(|a, b| a.0.total_cmp(&b.0).then(b.1.cmp(a.1)));
     best.map(|(_, name)| name.as_str())
 }

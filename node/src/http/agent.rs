@@ -10,7 +10,7 @@ use serde_json::Value;
 use url::form_urlencoded;
 
 use super::AppState;
-use super::access::By;
+use super::access::Authorized;
 use super::extract::JsonBody;
 use super::problem::Problem;
 use crate::api::access::{PolicyDocument, PolicyText};
@@ -56,7 +56,7 @@ pub async fn list(
 ))]
 pub async fn store(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     uri: Uri,
     JsonBody(PolicyText { content }): JsonBody<PolicyText>,
 ) -> Result<Json<PolicyDocument>, Problem> {
@@ -74,7 +74,7 @@ pub async fn store(
 ))]
 pub async fn remove(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     uri: Uri,
 ) -> Result<StatusCode, Problem> {
     state.access.change_policy_document(&caller.principal, &id_of(&uri), None).await?;

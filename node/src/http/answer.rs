@@ -17,23 +17,23 @@ const START: &[u8] = b"{\"results\":[";
 const END_BYTES: usize = 1_024;
 
 /// Streams the JSON of a [`SearchAnswer`].
-pub struct Answer(Mutex<Parts>);
+pub struct Answer(Mutex<ResultWriter>);
 
-struct Parts {
+struct ResultWriter {
     writer: Writer,
     results: u64,
 }
 
 impl Answer {
     pub fn new(writer: Writer) -> Self {
-        Self(Mutex::new(Parts { writer, results: 0 }))
+        Self(Mutex::new(ResultWriter { writer, results: 0 }))
     }
 
     /// Writes the fields after the results.
     pub fn end(self, rest: SearchAnswer) {
         debug_assert!(rest.results.is_empty());
         let rest = json(&rest);
-        let Parts { mut writer, results } =
+        let ResultWriter { mut writer, results } =
             self.0.into_inner().unwrap_or_else(PoisonError::into_inner);
         let from = if results == 0 { 0 } else { START.len() };
         // Errors are ignored, as they only mean that the client has disconnected.

@@ -12,7 +12,7 @@ use super::AppState;
 use crate::cluster::{Cluster, id_here};
 
 /// Interval at which a node checks for interrupted approvals.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum number of approvals that one check finishes.
 const MAX_AT_ONCE: u32 = 100;
 /// Maximum difference between the clocks of two nodes.
@@ -89,7 +89,7 @@ pub async fn follow(state: Arc<AppState>) {
         }
         tokio::select! {
             () = state.stop.asked.cancelled() => return,
-            () = tokio::time::sleep(LOOK_EVERY) => {}
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
         }
     }
 }

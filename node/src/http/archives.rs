@@ -10,9 +10,9 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::AppState;
-use super::access::By;
+use super::access::Authorized;
 use super::extract::Parameters;
-use super::problem::{OfOwner, Problem};
+use super::problem::{ForwardingErrors, Problem};
 use super::repos::{EventParameters, NoParameters, limit_of, may_find, queued};
 use super::restricted::finds_everything;
 use crate::api::problem::ProblemBody;
@@ -54,11 +54,11 @@ pub async fn shown_one(
     (status = 202, description = "It is being archived, and can be searched until then", body = Repository),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     (status = 409, description = "It was never indexed", body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn archive(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<(StatusCode, Json<Repository>), Problem> {
@@ -73,11 +73,11 @@ pub async fn archive(
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, description = "It is being restored", body = Repository),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn restore(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<(StatusCode, Json<Repository>), Problem> {
@@ -95,7 +95,7 @@ pub async fn restore(
 ))]
 pub async fn pin(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<Repository>, Problem> {
@@ -110,7 +110,7 @@ pub async fn pin(
 ))]
 pub async fn unpin(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<Repository>, Problem> {
@@ -119,7 +119,7 @@ pub async fn unpin(
 
 async fn set_pinned(
     state: &AppState,
-    by: &By,
+    by: &Authorized,
     id: &str,
     is_pinned: bool,
 ) -> Result<Json<Repository>, Problem> {
@@ -136,7 +136,7 @@ async fn set_pinned(
 ))]
 pub async fn transitions(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(parameters): Parameters<EventParameters>,
 ) -> Result<Json<TransitionList>, Problem> {
@@ -165,7 +165,7 @@ pub struct UsageParameters {
 ))]
 pub async fn usage(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<UsageParameters>,
 ) -> Result<Json<Usage>, Problem> {
     let days = parameters.days.unwrap_or(DAYS);

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::AppState;
-use super::access::By;
+use super::access::Authorized;
 use super::extract::Parameters;
 use super::problem::Problem;
 use super::repos::{NoParameters, limit_of};
@@ -35,7 +35,7 @@ pub struct AuditParameters {
 ))]
 pub async fn list(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<AuditParameters>,
 ) -> Result<Json<AuditList>, Problem> {
     let limit = limit_of(parameters.limit)?;
@@ -59,7 +59,7 @@ pub async fn list(
 ))]
 pub async fn verify(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<AuditVerified>, Problem> {
     let checked = state.manager.catalog().check_audit(&caller.tenant).await;

@@ -13,8 +13,8 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
 
 use super::problem::Problem;
-use super::search::Started;
-use crate::places::Place;
+use super::search::RunningSearch;
+use crate::slots::Slot;
 
 /// Size of the blocks of a streamed body.
 const BLOCK_BYTES: usize = 256 << 10;
@@ -27,7 +27,7 @@ pub struct Sender<T> {
     parts: mpsc::Sender<T>,
     runtime: Handle,
     patience: Duration,
-    place: Option<Place>,
+    slot: Option<Slot>,
 }
 
 pub struct Receiver<T>(mpsc::Receiver<T>);
@@ -37,20 +37,20 @@ pub struct Receiver<T>(mpsc::Receiver<T>);
 /// Panics outside of a runtime.
 pub fn channel<T>(patience: Duration) -> (Sender<T>, Receiver<T>) {
     let (parts, receiver) = mpsc::channel(PARTS_AHEAD);
-    (Sender { parts, runtime: Handle::current(), patience, place: None }, Receiver(receiver))
+    (Sender { parts, runtime: Handle::current(), patience, slot: None }, Receiver(receiver))
 }
 
 impl<T> Sender<T> {
     /// Gives the search's slot to another search while the client is slow.
-    pub fn sharing(self, places: &Arc<Semaphore>) -> Self {
-        Self { place: Some(Place::new(places)), ..self }
+    pub fn with_slot(self, slots: &Arc<Semaphore>) -> Self {
+        Self { slot: Some(Slot::new(slots)), ..self }
     }
 
     /// Blocks until the part is queued. Returns `Break` if the client has gone or is too slow.
     pub fn send(&self, part: T) -> ControlFlow<()> {
         let send = async { tokio::time::timeout(self.patience, self.parts.send(part)).await };
-        let sent = match &self.place {
-            Some(place) => place.wait(&self.runtime, send),
+        let sent = match &self.slot {
+            Some(slot) => slot.wait(&self.runtime, send),
             None => self.runtime.block_on(send),
         };
         match sent {
@@ -76,7 +76,7 @@ impl<T> Receiver<T> {
     fn stream(
         self,
         ready: impl Iterator<Item = T>,
-        search: Started<()>,
+        search: RunningSearch<()>,
     ) -> impl Stream<Item = Result<T, io::Error>> {
         stream::unfold((ready, self.0, Some(search)), async |(mut ready, mut parts, mut search)| {
             let next = match ready.next() {
@@ -97,7 +97,7 @@ impl<T> Receiver<T> {
     /// Returns the parts that `search` sends, or its error if it fails before the first part.
     pub async fn parts(
         mut self,
-        search: Started<()>,
+        search: RunningSearch<()>,
     ) -> Result<impl Stream<Item = Result<T, io::Error>>, Problem> {
         match self.0.recv().await {
             Some(first) => Ok(self.stream(std::iter::once(first), search)),
@@ -146,7 +146,7 @@ impl Writer {
 
 impl Receiver<Bytes> {
     /// Returns a response with the JSON that `search` writes.
-    pub async fn response(mut self, search: Started<()>) -> Result<Response, Problem> {
+    pub async fn response(mut self, search: RunningSearch<()>) -> Result<Response, Problem> {
         let (first, second) = (self.0.recv().await, self.0.recv().await);
         let json = [(header::CONTENT_TYPE, "application/json")];
         if second.is_none() {

@@ -21,7 +21,7 @@ use crate::cluster::Cluster;
 use crate::cluster::recover::RecoverRefusal;
 
 /// Time for sending the response before the node stops.
-const LAST_WORDS: Duration = Duration::from_millis(500);
+const RESPONSE_GRACE: Duration = Duration::from_millis(500);
 
 /// Options of a rebalancing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -218,7 +218,7 @@ pub async fn recover(
         tracing::warn!(lost = ?request.lost, "this node restarts to recover the Raft group");
         let stop = state.stop.clone();
         tokio::spawn(async move {
-            tokio::time::sleep(LAST_WORDS).await;
+            tokio::time::sleep(RESPONSE_GRACE).await;
             stop.fail(
                 "the Raft group is recovered at the next start, as asked by an operator".to_owned(),
             );

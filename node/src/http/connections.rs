@@ -12,7 +12,7 @@ use axum::http::StatusCode;
 use uuid::Uuid;
 
 use super::AppState;
-use super::access::By;
+use super::access::Authorized;
 use super::connected::{Connected, finds_private};
 use super::extract::{JsonBody, Parameters};
 use super::problem::Problem;
@@ -53,7 +53,7 @@ async fn find(
 ))]
 pub async fn list(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<ConnectionList>, Problem> {
     let found = state.manager.catalog().connections(Some(&caller.tenant)).await;
@@ -75,7 +75,7 @@ pub async fn list(
 ))]
 pub async fn add(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(body): JsonBody<ConnectRequest>,
 ) -> Result<(StatusCode, Json<Connection>), Problem> {
@@ -119,7 +119,7 @@ impl From<ConnectError> for Problem {
 ))]
 pub async fn show(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<Connection>, Problem> {
@@ -141,7 +141,7 @@ pub async fn show(
 ))]
 pub async fn sync(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<StatusCode, Problem> {
@@ -160,7 +160,7 @@ pub async fn sync(
 ))]
 pub async fn remove(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<StatusCode, Problem> {

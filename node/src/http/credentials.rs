@@ -15,7 +15,7 @@ use url::Url;
 use uuid::Uuid;
 
 use super::AppState;
-use super::access::By;
+use super::access::Authorized;
 use super::extract::{JsonBody, Parameters};
 use super::problem::Problem;
 use super::repos::{NoParameters, may_find};
@@ -53,7 +53,7 @@ fn id_of(text: &str) -> Result<Uuid, Problem> {
 ))]
 pub async fn list(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<CredentialList>, Problem> {
     let found = store(&state)?.list(&caller.tenant).await.map_err(failed)?;
@@ -69,7 +69,7 @@ pub async fn list(
 ))]
 pub async fn add(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(body): JsonBody<CredentialRequest>,
 ) -> Result<(StatusCode, Json<CredentialChanged>), Problem> {
@@ -210,7 +210,7 @@ fn ends(days: Option<u32>) -> Result<Option<OffsetDateTime>, Problem> {
 ))]
 pub async fn rotate(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(body): JsonBody<RotateRequest>,
@@ -235,7 +235,7 @@ pub async fn rotate(
 ))]
 pub async fn remove(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<StatusCode, Problem> {
@@ -252,7 +252,7 @@ pub async fn remove(
 ))]
 pub async fn test(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(body): JsonBody<CredentialTestRequest>,

@@ -11,9 +11,9 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::access::By;
+use super::access::Authorized;
 use super::extract::Parameters;
-use super::problem::{OfOwner, Problem};
+use super::problem::{ForwardingErrors, Problem};
 use super::{AppState, file_json};
 use crate::api::problem::ProblemBody;
 use crate::api::repos::{File, Tree, TreeEntry};
@@ -72,11 +72,11 @@ pub fn path_of(text: Option<String>, base64: Option<String>) -> Result<Option<Ve
     (status = 400, description = "The path leads out of the repository, or is no file", body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     (status = 422, description = "The file is too large", body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn file(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(parameters): Parameters<PathParameters>,
 ) -> Result<Response, Problem> {
@@ -93,11 +93,11 @@ pub async fn file(
     (status = 200, body = Tree),
     (status = 400, description = "The path leads out of the repository, or is no folder", body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn tree(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(parameters): Parameters<TreeParameters>,
 ) -> Result<Json<Tree>, Problem> {

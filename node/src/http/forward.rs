@@ -24,7 +24,7 @@ use tower::ServiceExt;
 use uuid::Uuid;
 
 use super::AppState;
-use super::access::By;
+use super::access::Authorized;
 use super::context::REQUEST_ID;
 use super::problem::Problem;
 use crate::api::json;
@@ -71,7 +71,7 @@ pub struct NewId(pub RepositoryId);
 /// shard is one that is served.
 pub async fn add_at_owner(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -93,7 +93,7 @@ pub async fn add_at_owner(
 /// Forwards a request about a repository to the owner of its shard.
 pub async fn to_owner(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     parameters: RawPathParams,
     request: Request,
     next: Next,

@@ -9,10 +9,10 @@ use tokio::sync::SemaphorePermit;
 use utoipa::IntoParams;
 
 use super::AppState;
-use super::access::By;
+use super::access::Authorized;
 use super::extract::Parameters;
 use super::files::{PathParameters, path_of};
-use super::problem::{OfOwner, Problem};
+use super::problem::{ForwardingErrors, Problem};
 use crate::api::history::{FileBlame, FileHistory};
 use crate::api::problem::ProblemBody;
 
@@ -50,11 +50,11 @@ fn permit(state: &AppState) -> Result<SemaphorePermit<'_>, Problem> {
     (status = 200, body = FileHistory),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn history(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(parameters): Parameters<HistoryParameters>,
 ) -> Result<Json<FileHistory>, Problem> {
@@ -82,11 +82,11 @@ pub async fn history(
     (status = 400, description = "The path leads out of the repository, or is no file", body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     (status = 422, description = "The file is too large", body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn blame(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(parameters): Parameters<PathParameters>,
 ) -> Result<Json<FileBlame>, Problem> {

@@ -32,12 +32,12 @@ const LEASE: Duration = Duration::from_secs(120);
 /// Time limit for the response. Forges wait for 5 to 10 seconds; the work continues afterwards.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// Interval at which a redelivery checks whether the first delivery has been handled.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The memory budget for webhook messages.
-pub struct Room(Arc<Semaphore>);
+pub struct MessageBudget(Arc<Semaphore>);
 
-impl Default for Room {
+impl Default for MessageBudget {
     fn default() -> Self {
         Self(Arc::new(Semaphore::new(MAX_MESSAGES)))
     }
@@ -49,7 +49,7 @@ struct Received {
     _room: Option<OwnedSemaphorePermit>,
 }
 
-impl Room {
+impl MessageBudget {
     /// Receives a body. The budget is charged as bytes arrive, so announcing a large body blocks
     /// nobody.
     async fn receive(&self, body: Body, is_form: bool) -> Result<Received, Problem> {
@@ -177,7 +177,7 @@ async fn reserve(state: &AppState, delivery: &str, since: Instant) -> Result<boo
             Delivery::New => return Ok(true),
             Delivery::Handled => return Ok(false),
             Delivery::InProgress if since.elapsed() < ANSWER_WITHIN => {
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
             Delivery::InProgress => {
                 let detail = "the same message is being handled; send it again if that fails";

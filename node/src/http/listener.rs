@@ -20,7 +20,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
-use super::crowd::Crowded;
+use super::overflow::OverLimit;
 use super::tls::Tls;
 use crate::stop::Stop;
 
@@ -33,7 +33,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Time for responses in progress during a forced shutdown, such as the one to the shutdown
 /// request.
-const LAST_WORDS: Duration = Duration::from_millis(250);
+const RESPONSE_GRACE: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Copy, Debug)]
 pub struct Peer(pub SocketAddr);
@@ -73,12 +73,12 @@ pub async fn serve(
     drop(listener);
     let hurried = async {
         stop.hurry.cancelled().await;
-        tokio::time::sleep(LAST_WORDS).await;
+        tokio::time::sleep(RESPONSE_GRACE).await;
     };
     tokio::select! {
         () = graceful.shutdown() => {}
         () = hurried => {}
-        () = tokio::time::sleep(stop.left_of(limits.shutdown_timeout).max(LAST_WORDS)) => {
+        () = tokio::time::sleep(stop.left_of(limits.shutdown_timeout).max(RESPONSE_GRACE)) => {
             tracing::warn!("requests were still running at the shutdown timeout");
         }
     }
@@ -160,7 +160,7 @@ impl Server {
                 request.extensions_mut().insert(peer);
             }
             if client.is_extra {
-                request.extensions_mut().insert(Crowded);
+                request.extensions_mut().insert(OverLimit);
             }
             let router = served.borrow().clone();
             router.oneshot(request)
@@ -198,7 +198,7 @@ impl Slots {
     }
 
     /// Exchanges an extra slot for a regular one, if one has become free.
-    fn better(&self, slot: Slot) -> Slot {
+    fn upgrade(&self, slot: Slot) -> Slot {
         if !slot.is_extra {
             return slot;
         }
@@ -227,7 +227,7 @@ async fn accept(
                 // Send small writes immediately. Failures are harmless, as this only reduces the
                 // latency.
                 let _ = stream.set_nodelay(true);
-                return Some((stream, slots.better(slot)));
+                return Some((stream, slots.upgrade(slot)));
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");

@@ -33,7 +33,7 @@ struct Cursor {
     /// Hash of the query.
     query: u64,
     /// The position in each kind's results.
-    kinds: Vec<Next>,
+    kinds: Vec<Position>,
     /// The kind of the next result.
     turn: usize,
     /// The counts of the first page.
@@ -41,19 +41,19 @@ struct Cursor {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-enum Next {
+enum Position {
     First,
     After(String),
-    Nowhere,
+    End,
 }
 
 /// Buffers results in the format of the final output.
-struct Held<'a> {
+struct Buffer<'a> {
     output: &'a dyn Output,
     ranked: Mutex<Vec<Ranked>>,
 }
 
-impl Output for Held<'_> {
+impl Output for Buffer<'_> {
     fn write(&self, found: Match, into: &mut Vec<u8>) {
         self.output.write(found, into);
     }
@@ -76,10 +76,10 @@ impl Cursor {
     }
 }
 
-struct Kind {
+struct KindSearch {
     about: About,
     query: String,
-    next: Next,
+    next: Position,
     found: Vec<Ranked>,
 }
 
@@ -101,9 +101,9 @@ pub fn search(
         None => None,
     };
     let turn = before.as_ref().map_or(0, |before| before.turn);
-    let nexts = before.as_ref().map_or(vec![Next::First; queries.len()], |one| one.kinds.clone());
-    let kind = |((about, query), next)| Kind { about, query, next, found: Vec::new() };
-    let mut kinds: Vec<Kind> = queries.into_iter().zip(nexts).map(kind).collect();
+    let nexts = before.as_ref().map_or(vec![Position::First; queries.len()], |one| one.kinds.clone());
+    let kind = |((about, query), next)| KindSearch { about, query, next, found: Vec::new() };
+    let mut kinds: Vec<KindSearch> = queries.into_iter().zip(nexts).map(kind).collect();
     let (mut endings, mut counted) = (Vec::new(), Vec::new());
     let (mut wanted, mut is_first) = (page_of(request)?, true);
     loop {
@@ -111,7 +111,7 @@ pub fn search(
         let mut taken = 0;
         for (kind, share) in kinds.iter_mut().zip(&shares) {
             // On the first page, kinds are searched even without a share, for their counts.
-            let is_counted = is_first && (kind.next != Next::Nowhere || request.facets);
+            let is_counted = is_first && (kind.next != Position::End || request.facets);
             if *share == 0 && !is_counted {
                 continue;
             }
@@ -130,7 +130,7 @@ pub fn search(
         }
         is_first = false;
     }
-    let mut response = united(endings, started.elapsed());
+    let mut response = merge(endings, started.elapsed());
     response.alerts.splice(0..0, alerts);
     if let Some(facets) = &mut response.facets {
         counted.retain(|one| one.count > 0);
@@ -139,9 +139,9 @@ pub fn search(
     if let Some(before) = before {
         response.counts = before.counts;
     }
-    let nexts: Vec<Next> = kinds.iter().map(|kind| kind.next.clone()).collect();
-    let has_more = nexts.iter().any(|next| *next != Next::Nowhere);
-    let (results, turn) = in_turns(kinds, turn);
+    let nexts: Vec<Position> = kinds.iter().map(|kind| kind.next.clone()).collect();
+    let has_more = nexts.iter().any(|next| *next != Position::End);
+    let (results, turn) = interleave(kinds, turn);
     response.next =
         has_more.then(|| Cursor { query, kinds: nexts, turn, counts: response.counts }.encode());
     if output.send(results).is_break() {
@@ -150,7 +150,7 @@ pub fn search(
     Ok(response)
 }
 
-impl Kind {
+impl KindSearch {
     /// Fetches up to `number` more results, or only counts if it is 0. Returns how many it fetched.
     fn search(
         &mut self,
@@ -166,32 +166,32 @@ impl Kind {
             page_size: number.max(1),
             facet_values: usize::MAX,
             cursor: match &self.next {
-                Next::After(cursor) => Some(cursor.clone()),
-                Next::First | Next::Nowhere => None,
+                Position::After(cursor) => Some(cursor.clone()),
+                Position::First | Position::End => None,
             },
             ..request.clone()
         };
         request.limits.deadline = deadline;
         request.limits.documents = number.max(1);
-        let held = Held { output, ranked: Mutex::default() };
-        let response = of_one_kind(state, caller, &request, &held)?;
-        let found = held.ranked.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let buffer = Buffer { output, ranked: Mutex::default() };
+        let response = of_one_kind(state, caller, &request, &buffer)?;
+        let found = buffer.ranked.into_inner().unwrap_or_else(PoisonError::into_inner);
         if number == 0 {
             if found.is_empty() {
-                self.next = Next::Nowhere;
+                self.next = Position::End;
             }
             return Ok((0, response));
         }
         let taken = found.len();
         let next = response.next.clone().filter(|_| taken > 0);
-        self.next = next.map_or(Next::Nowhere, Next::After);
+        self.next = next.map_or(Position::End, Position::After);
         self.found.extend(found);
         Ok((taken, response))
     }
 }
 
 /// Merges the counts, facets and gaps of the searches.
-fn united(responses: Vec<SearchResponse>, elapsed: Duration) -> SearchResponse {
+fn merge(responses: Vec<SearchResponse>, elapsed: Duration) -> SearchResponse {
     let is_cut = |response: &SearchResponse| {
         let facets = response.facets.iter();
         let mut lists = facets.flat_map(|one| [&one.repository, &one.author, &one.language]);
@@ -208,10 +208,10 @@ fn united(responses: Vec<SearchResponse>, elapsed: Duration) -> SearchResponse {
 }
 
 /// Distributes the wanted results over the kinds. The kind with the fewest results gets the next.
-fn shares(kinds: &[Kind], turn: usize, wanted: usize) -> Vec<usize> {
+fn shares(kinds: &[KindSearch], turn: usize, wanted: usize) -> Vec<usize> {
     let mut shares = vec![0; kinds.len()];
     for _ in 0..wanted {
-        let open = (0..kinds.len()).filter(|number| kinds[*number].next != Next::Nowhere);
+        let open = (0..kinds.len()).filter(|number| kinds[*number].next != Position::End);
         let place = |number: &usize| {
             (kinds[*number].found.len() + shares[*number], place(*number, turn, kinds.len()))
         };
@@ -227,9 +227,9 @@ fn place(number: usize, turn: usize, kinds: usize) -> usize {
 }
 
 /// Interleaves the results of all kinds. Also returns the kind of the next result.
-fn in_turns(kinds: Vec<Kind>, turn: usize) -> (Vec<Ranked>, usize) {
+fn interleave(kinds: Vec<KindSearch>, turn: usize) -> (Vec<Ranked>, usize) {
     let count = kinds.len();
-    let places = |(number, kind): (usize, Kind)| {
+    let places = |(number, kind): (usize, KindSearch)| {
         let found = kind.found.into_iter().enumerate();
         found.map(move |(level, one)| ((level, place(number, turn, count)), number, one))
     };
@@ -250,12 +250,12 @@ mod tests {
         let pages_of = |size: usize| {
             let (mut given, mut turn, mut order) = ([0; 4], 0, Vec::new());
             while given != there {
-                let mut kinds: Vec<Kind> = Vec::new();
+                let mut kinds: Vec<KindSearch> = Vec::new();
                 for number in 0..there.len() {
                     let next =
-                        if given[number] < there[number] { Next::First } else { Next::Nowhere };
+                        if given[number] < there[number] { Position::First } else { Position::End };
                     let (about, query) = (About::Code, String::new());
-                    kinds.push(Kind { about, query, next, found: Vec::new() });
+                    kinds.push(KindSearch { about, query, next, found: Vec::new() });
                 }
                 let mut wanted = size;
                 while wanted > 0 && given != there {
@@ -266,12 +266,12 @@ mod tests {
                         taken += found;
                         kinds[number].found.extend((0..found).map(|_| ranked(number)));
                         if given[number] == there[number] {
-                            kinds[number].next = Next::Nowhere;
+                            kinds[number].next = Position::End;
                         }
                     }
                     wanted -= taken;
                 }
-                let (page, next) = in_turns(kinds, turn);
+                let (page, next) = interleave(kinds, turn);
                 order.extend(page.into_iter().map(|one| one.window));
                 turn = next;
             }

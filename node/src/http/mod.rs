@@ -15,7 +15,7 @@ mod connections;
 mod contents;
 pub mod context;
 mod credentials;
-mod crowd;
+mod overflow;
 pub mod extract;
 mod file_json;
 mod files;
@@ -27,7 +27,7 @@ mod hidden;
 mod history;
 mod hooks;
 pub mod in_process;
-mod leaving;
+mod drain;
 mod limits;
 pub mod listener;
 mod login;
@@ -83,7 +83,7 @@ pub struct AppState {
     pub cluster: Option<Arc<Cluster>>,
     pub forges: Arc<Forges>,
     /// Memory budget for webhook messages.
-    pub messages: hooks::Room,
+    pub messages: hooks::MessageBudget,
     pub config: Config,
     pub metrics: Arc<Metrics>,
     pub address: SocketAddr,
@@ -126,7 +126,7 @@ impl AppState {
             Forges::new(Arc::clone(&manager), cluster.clone(), &config, stop.asked.clone());
         Self {
             forges: Arc::new(forges),
-            messages: hooks::Room::default(),
+            messages: hooks::MessageBudget::default(),
             access,
             pages: Arc::new(pages),
             manager,
@@ -256,8 +256,8 @@ fn layered(routes: Router<Arc<AppState>>, state: Arc<AppState>) -> Router {
         .layer(DefaultBodyLimit::max(body_limit))
         .layer(RequestBodyTimeoutLayer::new(read_timeout))
         .layer(from_fn_with_state(guarded, guard::guard))
-        .layer(from_fn(crowd::shed))
-        .layer(from_fn_with_state(Arc::clone(&state), leaving::end_connections))
+        .layer(from_fn(overflow::shed))
+        .layer(from_fn_with_state(Arc::clone(&state), drain::end_connections))
         .layer(CatchPanicLayer::custom(context::panicked))
         .layer(from_fn_with_state(Arc::clone(&state), context::with_context))
         .layer(map_response(context::with_safe_headers))

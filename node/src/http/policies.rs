@@ -17,7 +17,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::AppState;
-use super::access::{By, resource_of};
+use super::access::{Authorized, resource_of};
 use super::extract::{JsonBody, Parameters};
 use super::problem::Problem;
 use super::repos::NoParameters;
@@ -93,7 +93,7 @@ pub async fn versions(
 ))]
 pub async fn replace(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(request): JsonBody<PolicyRequest>,
 ) -> Result<Json<PolicyChanged>, Problem> {
@@ -198,7 +198,7 @@ impl From<PolicyChangeError> for Problem {
 ))]
 pub async fn check(
     State(state): State<Arc<AppState>>,
-    By { caller: checks, .. }: By,
+    Authorized { caller: checks, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(request): JsonBody<CheckRequest>,
 ) -> Result<Json<Checked>, Problem> {

@@ -26,7 +26,7 @@ pub struct Problem {
 /// The errors that all forwarded routes share, for the OpenAPI document.
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "it only describes")]
-pub enum OfOwner {
+pub enum ForwardingErrors {
     /// Too many requests are being forwarded; `Retry-After` says when to try again.
     #[response(status = 429, content_type = "application/problem+json")]
     TooMany(#[to_schema] ProblemBody),

@@ -19,12 +19,12 @@ use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::AppState;
-use super::access::{By, object_of, resource_of};
+use super::access::{Authorized, object_of, resource_of};
 use super::archives::{shown, shown_one};
 use super::extract::{JsonBody, Parameters};
 use super::forward::NewId;
 use super::parts::{not_indexed_further, remove_further};
-use super::problem::{OfOwner, Problem};
+use super::problem::{ForwardingErrors, Problem};
 use super::restricted::finds_everything;
 use crate::api::encode_cursor;
 use crate::api::problem::ProblemBody;
@@ -96,7 +96,7 @@ fn decode_cursor(cursor: &str) -> Result<Vec<u8>, Problem> {
 ))]
 pub async fn list(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<ListParameters>,
 ) -> Result<Json<RepositoryList>, Problem> {
     let limit = limit_of(parameters.limit)?;
@@ -191,11 +191,11 @@ pub fn may_find(state: &AppState, caller: &Caller) -> impl Fn(&aeterna_repo::Rep
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
     (status = 409, description = "Another repository has the name, or one that the caller may not find the URL; or it exists with another name or other branches", body = ProblemBody, content_type = "application/problem+json"),
     (status = 422, description = "There is no git repository that could be read", body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn add(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     new: Option<Extension<NewId>>,
     JsonBody(request): JsonBody<AddRequest>,
@@ -218,11 +218,11 @@ pub async fn add(
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 200, body = Repository),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn show(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<Repository>, Problem> {
@@ -238,11 +238,11 @@ pub async fn show(
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     (status = 409, description = "Another repository has the name, or a connected forge gives it", body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn change(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(request): JsonBody<ChangeRequest>,
@@ -264,11 +264,11 @@ pub async fn change(
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 204, description = "It is gone"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn remove(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<StatusCode, Problem> {
@@ -291,11 +291,11 @@ pub async fn remove(
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, body = Repository),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn sync(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<(StatusCode, Json<Repository>), Problem> {
@@ -310,11 +310,11 @@ pub async fn sync(
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, body = Repository),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn reindex(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<(StatusCode, Json<Repository>), Problem> {
@@ -339,11 +339,11 @@ pub async fn queued(
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PageParameters), responses(
     (status = 200, body = NotIndexedList),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn not_indexed(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(parameters): Parameters<PageParameters>,
 ) -> Result<Json<NotIndexedList>, Problem> {
@@ -365,7 +365,7 @@ pub async fn not_indexed(
 ))]
 pub async fn events(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(parameters): Parameters<EventParameters>,
 ) -> Result<Json<EventList>, Problem> {

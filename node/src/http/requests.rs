@@ -19,11 +19,11 @@ use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::AppState;
-use super::access::By;
+use super::access::Authorized;
 use super::approvals;
 use super::extract::{JsonBody, Parameters};
 use super::forward::{NewId, forward};
-use super::problem::{OfOwner, Problem};
+use super::problem::{ForwardingErrors, Problem};
 use super::repos::{NoParameters, limit_of, may_find, place};
 use crate::api::problem::ProblemBody;
 use crate::api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
@@ -108,7 +108,7 @@ async fn answer(
 ))]
 pub async fn list(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<RequestParameters>,
 ) -> Result<Json<RequestList>, Problem> {
     let limit = limit_of(parameters.limit)?;
@@ -153,7 +153,7 @@ pub async fn list(
 ))]
 pub async fn create(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(body): JsonBody<CreateRequest>,
 ) -> Result<(StatusCode, Json<RepositoryRequest>), Problem> {
@@ -215,7 +215,7 @@ fn unusable(state: &AppState, caller: &Caller, error: ManagerError) -> Problem {
 ))]
 pub async fn show(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<RepositoryRequest>, Problem> {
@@ -226,7 +226,7 @@ pub async fn show(
 /// Checks the caller's permission, and records a decision.
 async fn decide(
     state: &AppState,
-    by: &By,
+    by: &Authorized,
     id: &str,
     decision: Decision,
     body: Option<JsonBody<DecisionRequest>>,
@@ -270,11 +270,11 @@ async fn decide(
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     (status = 409, description = "Another decision was made, or another repository is in the way", body = ProblemBody, content_type = "application/problem+json"),
     (status = 422, description = "It is approved, but there is no git repository that could be read", body = ProblemBody, content_type = "application/problem+json"),
-    OfOwner,
+    ForwardingErrors,
 ))]
 pub async fn approve(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     new: Option<Extension<NewId>>,
@@ -334,7 +334,7 @@ fn not_added(error: ManagerError) -> Problem {
 ))]
 pub async fn reject(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     body: Option<JsonBody<DecisionRequest>>,
@@ -353,7 +353,7 @@ pub async fn reject(
 ))]
 pub async fn cancel(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     body: Option<JsonBody<DecisionRequest>>,

@@ -38,7 +38,7 @@ impl<'a> Restricted<'a> {
         Self { output, begun: AtomicBool::new(false), sent: AtomicU64::new(0) }
     }
 
-    fn tell(&self, sent: u64) {
+    fn report(&self, sent: u64) {
         self.output.progress(Progress { verified: sent, candidates: sent });
     }
 }
@@ -51,7 +51,7 @@ impl Output for Restricted<'_> {
     fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         let documents = ranked.len() as u64;
         self.output.send(ranked)?;
-        self.tell(self.sent.fetch_add(documents, Ordering::Relaxed) + documents);
+        self.report(self.sent.fetch_add(documents, Ordering::Relaxed) + documents);
         ControlFlow::Continue(())
     }
 
@@ -73,7 +73,7 @@ impl Output for Restricted<'_> {
 
     fn progress(&self, _: Progress) {
         if !self.begun.swap(true, Ordering::Relaxed) {
-            self.tell(0);
+            self.report(0);
         }
     }
 }

@@ -16,7 +16,7 @@ use tokio::task::{JoinError, JoinHandle, spawn_blocking};
 use tokio::time::timeout;
 
 use super::AppState;
-use super::access::By;
+use super::access::Authorized;
 use super::advice::advise;
 use super::answer::Answer;
 use super::body::{self, Writer};
@@ -45,7 +45,7 @@ pub const MAX_WAITING: usize = 4096;
 ))]
 pub async fn get_search(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<SearchParameters>,
 ) -> Result<Response, Problem> {
     answer(&state, caller, parameters).await
@@ -63,7 +63,7 @@ pub async fn get_search(
 ))]
 pub async fn post_search(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     JsonBody(parameters): JsonBody<SearchParameters>,
 ) -> Result<Response, Problem> {
     answer(&state, caller, parameters).await
@@ -77,7 +77,7 @@ async fn answer(
     let request = request_of(state, &caller, parameters)?;
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let search = start(state, caller, request, move |state, caller, request| {
-        let answer = Answer::new(Writer::new(sender.sharing(&state.searches)));
+        let answer = Answer::new(Writer::new(sender.with_slot(&state.searches)));
         let response = search(state, caller, request, &answer)?;
         let mut rest = SearchAnswer::new(response, u64::from(state.manager.index().count()));
         advise(state, caller, request, &mut rest);
@@ -161,7 +161,7 @@ impl LanguageNames for AnyLanguage {
 }
 
 /// Returns the value of the query's `timeout:`.
-fn asked_time(query: &str) -> Option<Duration> {
+fn requested_timeout(query: &str) -> Option<Duration> {
     // This avoids a second parse of most queries.
     if !query.contains("timeout:") {
         return None;
@@ -172,16 +172,16 @@ fn asked_time(query: &str) -> Option<Duration> {
 /// Returns the maximum deadline for a query with `timeout:`, which the engine then shortens, and
 /// the default deadline for other queries.
 fn deadline_of(query: &str, config: &Config) -> Duration {
-    Duration::from_secs(match asked_time(query) {
+    Duration::from_secs(match requested_timeout(query) {
         Some(_) => config.max_search_timeout_seconds,
         None => config.search_timeout_seconds,
     })
 }
 
 /// Returns an alert if `timeout:` exceeds the maximum.
-fn shortened(request: &SearchRequest) -> Option<Alert> {
+fn timeout_alert(request: &SearchRequest) -> Option<Alert> {
     let longest = request.limits.deadline;
-    asked_time(&request.query).filter(|asked| *asked > longest).map(|_| Alert {
+    requested_timeout(&request.query).filter(|asked| *asked > longest).map(|_| Alert {
         code: "timeout-shortened".to_owned(),
         message: format!(
             "a search may take {} s at most (`search.max_timeout_seconds`); `timeout:` asked for more",
@@ -199,25 +199,25 @@ fn within(name: &str, value: i64, low: u64, high: u64) -> Result<u64, Problem> {
 }
 
 /// A search on a blocking thread. Dropping it, as a closed connection does, cancels the search.
-pub struct Started<T> {
+pub struct RunningSearch<T> {
     task: JoinHandle<Result<T, Problem>>,
     cancel: Cancel,
     metrics: Arc<Metrics>,
 }
 
-impl<T> Started<T> {
+impl<T> RunningSearch<T> {
     pub async fn finish(mut self) -> Result<T, Problem> {
-        (&mut self.task).await.unwrap_or_else(|error| Err(lost(&self.metrics, &error)))
+        (&mut self.task).await.unwrap_or_else(|error| Err(panicked(&self.metrics, &error)))
     }
 }
 
-fn lost(metrics: &Metrics, error: &JoinError) -> Problem {
+fn panicked(metrics: &Metrics, error: &JoinError) -> Problem {
     tracing::error!(%error, "a search ended without an answer");
     metrics.search_ended("failed");
     Problem::internal()
 }
 
-impl<T> Drop for Started<T> {
+impl<T> Drop for RunningSearch<T> {
     fn drop(&mut self) {
         self.cancel.cancel();
         // This has no effect on a search that has started; `cancel` ends it.
@@ -231,7 +231,7 @@ pub fn start<T: Send + 'static>(
     caller: Arc<Caller>,
     request: SearchRequest,
     run: impl FnOnce(&Arc<AppState>, &Caller, &SearchRequest) -> Result<T, Problem> + Send + 'static,
-) -> Result<Started<T>, Problem> {
+) -> Result<RunningSearch<T>, Problem> {
     let permit = Arc::clone(&state.searches).try_acquire_owned().ok();
     if permit.is_none() && state.waiting.available_permits() == 0 {
         return Err(busy(state));
@@ -256,11 +256,11 @@ pub fn start<T: Send + 'static>(
                     return Err(busy(&state));
                 };
                 let searched = spawn_blocking(move || work(permit)).await;
-                searched.unwrap_or_else(|error| Err(lost(&state.metrics, &error)))
+                searched.unwrap_or_else(|error| Err(panicked(&state.metrics, &error)))
             })
         }
     };
-    Ok(Started { task, cancel, metrics: Arc::clone(&state.metrics) })
+    Ok(RunningSearch { task, cancel, metrics: Arc::clone(&state.metrics) })
 }
 
 pub async fn permit_of(
@@ -317,7 +317,7 @@ pub fn search(
                 restrict(&mut response);
             }
             state.manager.count_search(&caller.tenant);
-            response.alerts.extend(shortened(request));
+            response.alerts.extend(timeout_alert(request));
             let steps: Vec<_> =
                 response.steps.iter().map(|step| (step.step, step.elapsed)).collect();
             state.metrics.search(response.elapsed, &steps);

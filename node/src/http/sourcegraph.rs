@@ -29,7 +29,7 @@ use utoipa::IntoParams;
 
 use self::parse::{Count, PatternType, Search, parse};
 use super::AppState;
-use super::access::By;
+use super::access::Authorized;
 use super::answer::read_results;
 use super::body::{self, Sender};
 use super::extract::Parameters;
@@ -93,7 +93,7 @@ impl StreamParameters {
 ))]
 pub async fn sourcegraph_stream(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<StreamParameters>,
 ) -> Response {
     match run(&state, caller, &parameters).await {
@@ -120,7 +120,7 @@ async fn run(
     }
     let display = parameters.display.and_then(|display| u64::try_from(display).ok());
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
-    let sender = sender.sharing(&state.searches);
+    let sender = sender.with_slot(&state.searches);
     let sent =
         Sent { left: display.map_or(matches, |display| display.min(matches)), ..Sent::default() };
     let events = Events { sender, in_chunks, started: Instant::now(), sent: Mutex::new(sent) };

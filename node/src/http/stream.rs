@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::AppState;
-use super::access::By;
+use super::access::Authorized;
 use super::advice::advise;
 use super::body::{self, Sender};
 use super::extract::Parameters;
@@ -43,13 +43,13 @@ const BATCH_BYTES: usize = 128 << 10;
 ))]
 pub async fn stream(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<SearchParameters>,
 ) -> Result<Sse<impl Stream<Item = Result<Event, io::Error>>>, Problem> {
     let request = request_of(&state, &caller, parameters)?;
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     // If the response must be complete, it may still be refused, so progress must not start it.
-    let sender = sender.sharing(&state.searches);
+    let sender = sender.with_slot(&state.searches);
     let events = Events { sender, begun: AtomicBool::new(!request.require_complete) };
     let search = start(&state, caller, request, move |state, caller, request| {
         let response = search(state, caller, request, &events)?;

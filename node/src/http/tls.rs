@@ -219,7 +219,7 @@ mod tests {
     }
 
     /// Performs a handshake in memory, and returns the negotiated protocol.
-    async fn agreed(
+    async fn negotiated(
         tls: &Tls,
         trusted: &Made<KeyPair>,
         offered: &[&[u8]],
@@ -257,10 +257,10 @@ mod tests {
             (&[], false, None),
             (both, true, Some("http/1.1")),
         ] {
-            let agreed = agreed(&tls, &made, offered, is_http1_only).await.unwrap();
-            assert_eq!(agreed.as_deref(), protocol.map(str::as_bytes), "{offered:?}");
+            let negotiated = negotiated(&tls, &made, offered, is_http1_only).await.unwrap();
+            assert_eq!(negotiated.as_deref(), protocol.map(str::as_bytes), "{offered:?}");
         }
-        assert!(agreed(&tls, &made, &[b"h2"], true).await.is_err());
+        assert!(negotiated(&tls, &made, &[b"h2"], true).await.is_err());
     }
 
     #[tokio::test]
@@ -273,13 +273,13 @@ mod tests {
         configured(folder.path(), &longer, &old.signing_key.serialize_pem());
         let error = tls.refresh(tls.first).unwrap_err();
         assert!(matches!(error, TlsError::Pair { .. }), "{error}");
-        assert!(agreed(&tls, &old, &[], false).await.is_ok());
+        assert!(negotiated(&tls, &old, &[], false).await.is_ok());
 
         configured(folder.path(), &longer, &new.signing_key.serialize_pem());
         let loaded = tls.refresh(tls.first).unwrap();
         assert_eq!(tls.refresh(loaded).unwrap(), loaded);
-        assert!(agreed(&tls, &new, &[], false).await.is_ok());
-        assert!(agreed(&tls, &old, &[], false).await.is_err());
+        assert!(negotiated(&tls, &new, &[], false).await.is_ok());
+        assert!(negotiated(&tls, &old, &[], false).await.is_err());
     }
 
     #[test]

@@ -17,7 +17,7 @@ use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::AppState;
-use super::access::{By, forbidden};
+use super::access::{Authorized, forbidden};
 use super::extract::{JsonBody, Parameters};
 use super::objects;
 use super::problem::Problem;
@@ -48,7 +48,7 @@ pub struct TokenParameters {
     (status = 401, description = "Nobody has signed in", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn me(
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Json<Me> {
     Json(Me::from(&*caller))
@@ -66,7 +66,7 @@ fn manages(state: &AppState, caller: &Caller) -> bool {
 ))]
 pub async fn list(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Parameters(parameters): Parameters<TokenParameters>,
 ) -> Result<Json<TokenList>, Problem> {
     let caller = &by.caller;
@@ -105,7 +105,7 @@ fn id_of(text: &str) -> Result<Uuid, Problem> {
 ))]
 pub async fn create(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(request): JsonBody<TokenRequest>,
 ) -> Result<(StatusCode, Json<CreatedToken>), Problem> {
@@ -192,7 +192,7 @@ fn gives_more(caller: &Caller, new: &NewToken) -> bool {
 ))]
 pub async fn revoke(
     State(state): State<Arc<AppState>>,
-    by: By,
+    by: Authorized,
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<StatusCode, Problem> {

@@ -26,7 +26,7 @@ use axum::{Extension, Json};
 use serde::Serialize;
 
 use self::query::Query;
-use super::access::By;
+use super::access::Authorized;
 use super::answer::Collected;
 use super::contents::contents;
 use super::in_process::{InProcess, Routes};
@@ -54,15 +54,15 @@ const LISTED_AT_ONCE: u32 = 1000;
 ))]
 pub async fn zoekt_search(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Extension(Routes(api)): Extension<Routes>,
     body: Result<Bytes, BytesRejection>,
 ) -> Response {
-    let by = Asker { api: InProcess::new(api, Arc::clone(&caller)), state, caller };
+    let by = Requester { api: InProcess::new(api, Arc::clone(&caller)), state, caller };
     answered(async { run(&by, &body_of(body)?).await }.await).await
 }
 
-pub struct Asker {
+pub struct Requester {
     state: Arc<AppState>,
     caller: Arc<Caller>,
     api: InProcess,
@@ -85,7 +85,7 @@ async fn answered(outcome: Result<impl Serialize + Send + 'static, Problem>) -> 
     })
 }
 
-async fn run(by: &Asker, body: &[u8]) -> Result<ZoektReply, Problem> {
+async fn run(by: &Requester, body: &[u8]) -> Result<ZoektReply, Problem> {
     let asked: ZoektRequest = read(body)
         .map_err(|error| refused(format!("the body is not a search in JSON: {error}")))?;
     if asked.q.is_empty() {
@@ -101,8 +101,8 @@ async fn run(by: &Asker, body: &[u8]) -> Result<ZoektReply, Problem> {
     answer(by, query, asked.opts).await
 }
 
-async fn answer(by: &Asker, query: Query, options: ZoektOptions) -> Result<ZoektReply, Problem> {
-    let Asker { state, caller, api } = by;
+async fn answer(by: &Requester, query: Query, options: ZoektOptions) -> Result<ZoektReply, Problem> {
+    let Requester { state, caller, api } = by;
     let (request, missing) = plan(by, query, &options).await?;
     let (mut response, results) = collected(state, caller, request).await?;
     missing.add_to(&mut response);
@@ -128,11 +128,11 @@ impl Missing {
 }
 
 async fn plan(
-    by: &Asker,
+    by: &Requester,
     mut query: Query,
     options: &ZoektOptions,
 ) -> Result<(SearchRequest, Missing), Problem> {
-    let Asker { state, caller, .. } = by;
+    let Requester { state, caller, .. } = by;
     let missing = replace_repositories(state, caller, &mut query).await?;
     let mut request = request_for(state, caller, query.written())?;
     apply(state, options, &mut request);

@@ -12,7 +12,7 @@ use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
 #[derive(Debug, Default, Deserialize)]
-pub struct Wanted {
+pub struct AuditParameters {
     cursor: Option<u64>,
 }
 
@@ -25,7 +25,7 @@ struct AuditPage {
 
 pub async fn list(
     visitor: Visitor,
-    Parameters(wanted): Parameters<Wanted>,
+    Parameters(wanted): Parameters<AuditParameters>,
 ) -> Result<Response, Problem> {
     let cursor = wanted.cursor.map(|cursor| cursor.to_string());
     let asked = links::page_of("/api/v1/audit", cursor.as_deref());

@@ -9,7 +9,7 @@ use super::visitor::Visitor;
 use crate::api::cluster::{ClusterStatus, Node, Shard, ShardList};
 use crate::http::problem::Problem;
 
-struct ShownNode {
+struct NodeView {
     about: Node,
     load: String,
     disk: String,
@@ -19,14 +19,14 @@ struct ShownNode {
 #[template(path = "cluster.html")]
 struct ClusterPage {
     status: ClusterStatus,
-    nodes: Vec<ShownNode>,
+    nodes: Vec<NodeView>,
     shards: Vec<(Shard, String)>,
 }
 
 pub async fn show(visitor: Visitor) -> Result<Response, Problem> {
     let (mut status, ShardList { shards, .. }): (ClusterStatus, ShardList) =
         tokio::try_join!(visitor.get("/api/v1/cluster"), visitor.get("/api/v1/cluster/shards"))?;
-    let nodes = std::mem::take(&mut status.nodes).into_iter().map(|about| ShownNode {
+    let nodes = std::mem::take(&mut status.nodes).into_iter().map(|about| NodeView {
         load: format!("{} %", about.load_permille / 10),
         disk: format!("{} of {}", text::size(about.disk_free), text::size(about.disk_total)),
         about,

@@ -32,7 +32,7 @@ const COLOUR_DEADLINE: Duration = Duration::from_millis(400);
 const MAX_BRANCHES: usize = 200;
 
 #[derive(Debug, Default, Deserialize)]
-pub struct Wanted {
+pub struct FileParameters {
     #[serde(default)]
     rev: String,
     cursor: Option<String>,
@@ -42,7 +42,7 @@ pub struct Wanted {
 pub async fn get(
     visitor: Visitor,
     uri: Uri,
-    Parameters(wanted): Parameters<Wanted>,
+    Parameters(wanted): Parameters<FileParameters>,
 ) -> Result<Response, Problem> {
     let Target { name, part, path } = Target::read(uri.path()).ok_or_else(nothing)?;
     match part.as_str() {
@@ -59,7 +59,7 @@ pub async fn get(
 }
 
 /// An entry of a folder, or a parent folder of a file.
-pub struct Step {
+pub struct FolderEntry {
     pub name: String,
     pub link: String,
     pub kind: String,
@@ -67,7 +67,7 @@ pub struct Step {
 }
 
 pub struct Folder {
-    pub entries: Vec<Step>,
+    pub entries: Vec<FolderEntry>,
 }
 
 pub async fn listed(
@@ -81,7 +81,7 @@ pub async fn listed(
     let entries = entries.into_iter().map(|entry| {
         let path = links::bytes(&entry.path, entry.path_base64.as_deref());
         let page = if entry.kind == "folder" { "tree" } else { "file" };
-        Step {
+        FolderEntry {
             name: entry.name,
             // A submodule is a commit of another repository, so it has no page.
             link: match entry.kind.as_str() {
@@ -96,7 +96,7 @@ pub async fn listed(
 }
 
 /// The breadcrumbs of a path, and the menu of branches.
-pub struct Place {
+pub struct Breadcrumbs {
     pub repository: String,
     pub link: String,
     /// The parent folders, with their links.
@@ -107,7 +107,7 @@ pub struct Place {
     pub has_more: bool,
 }
 
-impl Place {
+impl Breadcrumbs {
     pub fn new(repository: &Repository, kind: &str, path: &[u8], revision: &str) -> Self {
         let name = &repository.name;
         let shown = |part: &[u8]| String::from_utf8_lossy(part).into_owned();
@@ -145,7 +145,7 @@ impl Place {
 #[derive(Template)]
 #[template(path = "folder.html")]
 struct FolderPage {
-    place: Place,
+    place: Breadcrumbs,
     folder: Folder,
 }
 
@@ -158,14 +158,14 @@ async fn folder(
     let about = links::api(name, "");
     let (repository, folder) =
         tokio::try_join!(visitor.get(&about), listed(visitor, name, path, revision))?;
-    let place = Place::new(&repository, "tree", path, revision);
+    let place = Breadcrumbs::new(&repository, "tree", path, revision);
     page(&place.frame(visitor), &FolderPage { place, folder })
 }
 
 #[derive(Template)]
 #[template(path = "file.html")]
 struct FilePage {
-    place: Place,
+    place: Breadcrumbs,
     path: String,
     about: Vec<String>,
     raw: String,
@@ -215,7 +215,7 @@ async fn file(
         answers => answers?,
     };
     let kind = if with_origins { "blame" } else { "file" };
-    let place = Place::new(&repository, kind, path, revision);
+    let place = Breadcrumbs::new(&repository, kind, path, revision);
     let is_binary = file.content.contains('\0');
     let instead = match file.content.len() {
         _ if is_binary => "This file is binary.",
@@ -246,7 +246,7 @@ async fn file(
         _ => Vec::new(),
     };
     let (code, (outline, has_more)) = match instead {
-        "" => made(language, file.content.into_bytes(), origins).await?,
+        "" => render_file(language, file.content.into_bytes(), origins).await?,
         _ => (None, (Vec::new(), false)),
     };
     let shown = FilePage {
@@ -267,7 +267,7 @@ async fn file(
 }
 
 /// Builds the file's markup and outline on blocking threads.
-async fn made(
+async fn render_file(
     language: Option<Language>,
     text: Vec<u8>,
     origins: Vec<Html>,
@@ -279,7 +279,7 @@ async fn made(
     let stopped = Arc::clone(&stop);
     let name = language.map_or("", Language::name);
     let coloured = spawn_blocking(move || colours(name, &shared, &stopped));
-    let styles = in_time(coloured, &stop).await;
+    let styles = colours_or_none(coloured, &stop).await;
     let code = spawn_blocking(move || {
         code_of_file(&Code { text: &text, styles: &styles, marks: &[] }, &origins)
     });
@@ -292,7 +292,7 @@ async fn made(
 }
 
 /// Waits for the highlighting. If it takes too long or fails, the text gets no colours.
-async fn in_time(mut coloured: JoinHandle<Styles>, stop: &AtomicUsize) -> Styles {
+async fn colours_or_none(mut coloured: JoinHandle<Styles>, stop: &AtomicUsize) -> Styles {
     tokio::select! {
         styles = &mut coloured => return styles.unwrap_or_default(),
         () = tokio::time::sleep(COLOUR_DEADLINE) => stop.store(1, Ordering::Relaxed),

@@ -4,7 +4,7 @@ use askama::Template;
 use axum::response::Response;
 
 use super::code::{escape, plain};
-use super::files::Place;
+use super::files::Breadcrumbs;
 use super::frame::{Html, Pages, page};
 use super::visitor::Visitor;
 use super::{filters, links, text};
@@ -38,7 +38,7 @@ impl From<Commit> for Row {
 #[derive(Template)]
 #[template(path = "history.html")]
 struct HistoryPage {
-    place: Place,
+    place: Breadcrumbs,
     /// Link to the file's page.
     file: String,
     commits: Vec<Row>,
@@ -58,7 +58,7 @@ pub async fn history(
     let about = links::api(name, "");
     let answers = tokio::try_join!(visitor.get(&about), visitor.get(&asked));
     let (repository, found): (Repository, FileHistory) = answers?;
-    let place = Place::new(&repository, "history", path, revision);
+    let place = Breadcrumbs::new(&repository, "history", path, revision);
     let list = links::path("history", name, path, revision);
     let shown = HistoryPage {
         file: links::path("file", name, path, revision),

@@ -42,7 +42,7 @@ use axum::middleware::{from_fn, from_fn_with_state};
 use axum::routing::{get, post};
 
 use self::base_path::BasePath;
-use self::visitor::Entrance;
+use self::visitor::PageState;
 use crate::http::{self, AppState};
 use crate::mcp;
 
@@ -62,7 +62,7 @@ pub fn router(state: Arc<AppState>) -> Router {
 }
 
 fn pages(api: Router<Arc<AppState>>, state: Arc<AppState>) -> Router<Arc<AppState>> {
-    let entrance = Entrance { api: api.with_state(Arc::clone(&state)), state };
+    let page_state = PageState { api: api.with_state(Arc::clone(&state)), state };
     let for_visitors = Router::new()
         .route("/", get(search::home))
         .route("/search", get(search::search))
@@ -80,7 +80,7 @@ fn pages(api: Router<Arc<AppState>>, state: Arc<AppState>) -> Router<Arc<AppStat
         .route("/policies", get(policies::show))
         .route("/audit", get(audit::list))
         .route("/cluster", get(cluster::show))
-        .layer(from_fn_with_state(entrance, visitor::admit));
+        .layer(from_fn_with_state(page_state, visitor::admit));
     let for_everyone = Router::new()
         .route("/assets/{name}", get(assets::get))
         .route(open_search::PATH, get(open_search::description))

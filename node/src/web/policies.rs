@@ -13,7 +13,7 @@ use crate::http::problem::Problem;
 
 /// Without a version, the newest is shown.
 #[derive(Debug, Default, Deserialize)]
-pub struct Wanted {
+pub struct PolicyParameters {
     version: Option<u64>,
 }
 
@@ -26,7 +26,7 @@ struct PoliciesPage {
 
 pub async fn show(
     visitor: Visitor,
-    Parameters(wanted): Parameters<Wanted>,
+    Parameters(wanted): Parameters<PolicyParameters>,
 ) -> Result<Response, Problem> {
     let version = wanted.version.map(|version| format!("?version={version}")).unwrap_or_default();
     let asked = format!("/api/v1/policies{version}");

@@ -20,7 +20,7 @@ pub struct Filter {
     pub without: String,
 }
 
-fn understood(query: &str) -> Option<Query> {
+fn parsed(query: &str) -> Option<Query> {
     parse(query, &ParseOptions::new(&AnyLanguage)).ok()
 }
 
@@ -37,9 +37,9 @@ pub struct Narrowed {
 
 impl Narrowed {
     pub fn new(query: &str) -> Self {
-        let literal = understood(query).and_then(|query| rewrite(&query, AlertCode::LiteralQuery));
+        let literal = parsed(query).and_then(|query| rewrite(&query, AlertCode::LiteralQuery));
         let query = literal.unwrap_or_else(|| query.trim().to_owned());
-        let tried = understood(&format!("{query} repo:a"));
+        let tried = parsed(&format!("{query} repo:a"));
         let is_or = tried.is_some_and(|tried| rewrite(&tried, AlertCode::UngroupedOr).is_some());
         Self { query, is_or }
     }
@@ -48,7 +48,7 @@ impl Narrowed {
     pub fn with(&self, filter: &str) -> String {
         let simple = format!("{} {filter}", self.query);
         let grouped =
-            || understood(&simple).and_then(|query| rewrite(&query, AlertCode::UngroupedOr));
+            || parsed(&simple).and_then(|query| rewrite(&query, AlertCode::UngroupedOr));
         let grouped = if self.is_or { grouped() } else { None };
         grouped.unwrap_or(simple).trim().to_owned()
     }

@@ -25,7 +25,7 @@ use crate::http::problem::Problem;
 const LISTED: u32 = 100;
 
 #[derive(Debug, Default, Deserialize)]
-pub struct Wanted {
+pub struct ListParameters {
     #[serde(default)]
     name: String,
     #[serde(default)]
@@ -34,7 +34,7 @@ pub struct Wanted {
 }
 
 /// A repository, formatted for lists and for its own pages.
-pub struct Shown {
+pub struct RepositoryView {
     /// Link to its overview.
     pub link: String,
     pub about: Repository,
@@ -52,7 +52,7 @@ pub struct Shown {
     pub progress: Option<String>,
 }
 
-impl Shown {
+impl RepositoryView {
     pub fn new(about: Repository) -> Self {
         let progress = about.progress.map(|progress| {
             let done = match progress.percent {
@@ -99,16 +99,16 @@ impl Shown {
 #[derive(Template)]
 #[template(path = "repositories.html")]
 struct ListPage {
-    wanted: Wanted,
+    wanted: ListParameters,
     states: Vec<&'static str>,
-    repositories: Vec<Shown>,
+    repositories: Vec<RepositoryView>,
     pages: Pages,
     may_add: bool,
 }
 
 pub async fn list(
     visitor: Visitor,
-    Parameters(wanted): Parameters<Wanted>,
+    Parameters(wanted): Parameters<ListParameters>,
 ) -> Result<Response, Problem> {
     let mut filter = format!("?name={}", links::value(&wanted.name));
     if !wanted.state.is_empty() {
@@ -119,8 +119,8 @@ pub async fn list(
     let found: RepositoryList = visitor.get(&asked).await?;
     let list = format!("/repositories{filter}");
     let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
-    let repositories: Vec<Shown> = found.repositories.into_iter().map(Shown::new).collect();
-    let is_live = repositories.iter().any(Shown::is_busy);
+    let repositories: Vec<RepositoryView> = found.repositories.into_iter().map(RepositoryView::new).collect();
+    let is_live = repositories.iter().any(RepositoryView::is_busy);
     let frame = visitor.frame("Repositories").at("/repositories").live(is_live);
     let may_add = visitor.may(Action::AddRepository);
     // The list omits repositories that are being removed.
@@ -189,7 +189,7 @@ pub fn nothing() -> Problem {
 #[derive(Template)]
 #[template(path = "repository.html")]
 struct Overview {
-    shown: Shown,
+    shown: RepositoryView,
     /// The overview, `events` or `not-indexed`.
     tab: &'static str,
     revisions: Vec<(String, String, String)>,
@@ -259,7 +259,7 @@ impl Overview {
             may_set: visitor.may_with(Action::RemoveRepository, &repository)
                 && visitor.may(Action::AddRepository),
             globs: repository.branches.join(" "),
-            shown: Shown::new(repository),
+            shown: RepositoryView::new(repository),
             tab,
             folder: None,
             events: Vec::new(),

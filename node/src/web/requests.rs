@@ -18,13 +18,13 @@ use crate::http::problem::Problem;
 const STATES: [&str; 4] = ["pending", "approved", "rejected", "cancelled"];
 
 #[derive(Debug, Default, Deserialize)]
-pub struct Wanted {
+pub struct ListParameters {
     #[serde(default)]
     state: String,
     cursor: Option<String>,
 }
 
-struct Shown {
+struct RequestView {
     about: RepositoryRequest,
     link: String,
     at: String,
@@ -32,7 +32,7 @@ struct Shown {
     repository: Option<(String, String)>,
 }
 
-impl From<RepositoryRequest> for Shown {
+impl From<RepositoryRequest> for RequestView {
     fn from(about: RepositoryRequest) -> Self {
         let repository = about.repository.as_ref();
         Self {
@@ -48,15 +48,15 @@ impl From<RepositoryRequest> for Shown {
 #[derive(Template)]
 #[template(path = "requests.html")]
 struct ListPage {
-    wanted: Wanted,
+    wanted: ListParameters,
     states: [&'static str; 4],
-    requests: Vec<Shown>,
+    requests: Vec<RequestView>,
     pages: Pages,
 }
 
 pub async fn list(
     visitor: Visitor,
-    Parameters(wanted): Parameters<Wanted>,
+    Parameters(wanted): Parameters<ListParameters>,
 ) -> Result<Response, Problem> {
     let filter = match wanted.state.as_str() {
         "" => String::new(),
@@ -66,7 +66,7 @@ pub async fn list(
     let found: RequestList = visitor.get(&asked).await?;
     let list = format!("/requests{filter}");
     let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
-    let requests = found.requests.into_iter().map(Shown::from).collect();
+    let requests = found.requests.into_iter().map(RequestView::from).collect();
     let frame = visitor.frame("Requests").at("/requests");
     page(&frame, &ListPage { wanted, states: STATES, requests, pages })
 }
@@ -87,7 +87,7 @@ pub async fn create(visitor: Visitor, Form(form): Form<RequestForm>) -> Result<R
 #[derive(Template)]
 #[template(path = "request.html")]
 struct RequestPage {
-    request: Shown,
+    request: RequestView,
     may_approve: bool,
     may_reject: bool,
     is_own: bool,

@@ -46,22 +46,22 @@ const MATCHES: usize = 100;
 /// Time limit for the facets. After it, their counts are lower bounds.
 const FACETS_DEADLINE: Duration = Duration::from_secs(2);
 /// Maximum number of repositories listed on a page without results.
-const NAMED: u32 = 12;
+const LISTED_REPOSITORIES: u32 = 12;
 /// The template's placeholder for the facets.
-const PLACE: &str = "<!--facets-->";
+const FACETS_PLACEHOLDER: &str = "<!--facets-->";
 
 #[derive(Debug, Default, Deserialize)]
 pub struct Search {
     #[serde(default)]
     q: String,
     cursor: Option<String>,
-    part: Option<Part>,
+    part: Option<Fragment>,
 }
 
 /// A fragment of the page that the script requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum Part {
+enum Fragment {
     Results,
     Facets,
 }
@@ -136,7 +136,7 @@ pub async fn search(
             None => home(visitor).await,
         };
     }
-    if search.part == Some(Part::Facets) {
+    if search.part == Some(Fragment::Facets) {
         return Ok(html(facets(&visitor, &search.q).await));
     }
     let (status, results) = match found(&visitor, &search).await {
@@ -152,7 +152,7 @@ pub async fn search(
     let title = format!("{} · Search", search.q.chars().take(80).collect::<String>());
     let frame = Frame { query: search.q.clone(), is_search: true, ..visitor.frame(&title) };
     let page = render(&frame, &results)?;
-    let Some((before, after)) = page.split_once(PLACE).filter(|_| results.has_facets()) else {
+    let Some((before, after)) = page.split_once(FACETS_PLACEHOLDER).filter(|_| results.has_facets()) else {
         return Ok((status, html(page)).into_response());
     };
     let [before, after] = [before, after].map(|part| Bytes::from(part.to_owned()));
@@ -381,11 +381,11 @@ async fn searched(visitor: &Visitor) -> Result<Searched, Problem> {
         name: None,
         state: None,
         after: None,
-        limit: NAMED + 1,
+        limit: LISTED_REPOSITORIES + 1,
     };
     let mut found = visible_repositories(&visitor.state, &visitor.caller, filter).await?;
-    let has_more = found.len() > NAMED as usize;
-    found.truncate(NAMED as usize);
+    let has_more = found.len() > LISTED_REPOSITORIES as usize;
+    found.truncate(LISTED_REPOSITORIES as usize);
     let repositories = found.into_iter().map(|repository| {
         let branches: Vec<&str> =
             repository.revisions.iter().take(3).map(|revision| &*revision.name).collect();

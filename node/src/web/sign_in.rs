@@ -28,7 +28,7 @@ const CALLBACK: &str = "/auth/callback";
 const CLEAR_SITE_DATA: HeaderName = HeaderName::from_static("clear-site-data");
 
 #[derive(Debug, Default, Deserialize)]
-pub struct Return {
+pub struct SignInParameters {
     #[serde(default)]
     to: String,
 }
@@ -72,7 +72,7 @@ fn shown(state: &AppState, to: &str, failure: Option<(StatusCode, String)>) -> R
 
 pub async fn show(
     State(state): State<Arc<AppState>>,
-    Parameters(Return { to }): Parameters<Return>,
+    Parameters(SignInParameters { to }): Parameters<SignInParameters>,
 ) -> Response {
     if !state.access.is_on() {
         return Redirect::to(local(&to)).into_response();
@@ -145,7 +145,7 @@ pub fn public_url(state: &AppState, headers: &HeaderMap, page: &str) -> Result<U
 /// Redirects the browser to the identity provider.
 pub async fn start(
     State(state): State<Arc<AppState>>,
-    Parameters(Return { to }): Parameters<Return>,
+    Parameters(SignInParameters { to }): Parameters<SignInParameters>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let Some(provider) = state.access.provider() else {

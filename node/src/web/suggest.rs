@@ -15,7 +15,7 @@ use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
 /// Maximum number of suggestions.
-const MOST: usize = 8;
+const MAX_SUGGESTIONS: usize = 8;
 
 /// Qualifiers with their descriptions.
 const QUALIFIERS: &[(&str, &str)] = &[
@@ -55,7 +55,7 @@ const VALUES: &[(&str, &[&str])] = &[
 ];
 
 #[derive(Debug, Deserialize)]
-pub struct Typed {
+pub struct SuggestParameters {
     /// The word up to the caret.
     #[serde(default)]
     word: String,
@@ -72,7 +72,7 @@ pub struct Suggestion {
 
 pub async fn suggest(
     visitor: Visitor,
-    Parameters(typed): Parameters<Typed>,
+    Parameters(typed): Parameters<SuggestParameters>,
 ) -> Result<Json<Vec<Suggestion>>, Problem> {
     let word = typed.word.trim_start_matches(['-', '(']);
     let before = &typed.word[..typed.word.len() - word.len()];
@@ -91,7 +91,7 @@ pub async fn suggest(
         text: format!("{before}{}", filter(name, &value)),
         about,
     };
-    Ok(Json(found.into_iter().take(MOST).map(suggestion).collect()))
+    Ok(Json(found.into_iter().take(MAX_SUGGESTIONS).map(suggestion).collect()))
 }
 
 fn qualifiers(before: &str, word: &str) -> Vec<Suggestion> {
@@ -101,7 +101,7 @@ fn qualifiers(before: &str, word: &str) -> Vec<Suggestion> {
         text: format!("{before}{name}"),
         about: (*about).to_owned(),
     };
-    found.take(MOST).map(suggestion).collect()
+    found.take(MAX_SUGGESTIONS).map(suggestion).collect()
 }
 
 fn fixed(name: &str, value: &str) -> Vec<(String, String)> {
@@ -121,11 +121,11 @@ fn languages(value: &str) -> Vec<(String, String)> {
     let (first, others): (Vec<_>, Vec<_>) = Language::all().partition(begins);
     let others = others.into_iter().filter(|other| other.name().to_lowercase().contains(&value));
     let names = first.into_iter().chain(others).map(|language| language.name().to_owned());
-    names.take(MOST).map(|name| (name, String::new())).collect()
+    names.take(MAX_SUGGESTIONS).map(|name| (name, String::new())).collect()
 }
 
 async fn repositories(visitor: &Visitor, value: &str) -> Result<Vec<(String, String)>, Problem> {
-    let list = format!("/api/v1/repos?limit={MOST}&name={}", links::value(value));
+    let list = format!("/api/v1/repos?limit={MAX_SUGGESTIONS}&name={}", links::value(value));
     let list: RepositoryList = visitor.get(&list).await?;
     Ok(list.repositories.into_iter().map(|one| (one.name, one.state)).collect())
 }
@@ -138,7 +138,7 @@ async fn branches(visitor: &Visitor, query: &str, value: &str) -> Vec<(String, S
     let repository = visitor.get::<Repository>(&links::api(name, "")).await;
     let revisions = repository.map(|repository| repository.revisions).unwrap_or_default();
     let found = revisions.into_iter().filter(|revision| revision.name.contains(value));
-    found.take(MOST).map(|revision| (revision.name, String::new())).collect()
+    found.take(MAX_SUGGESTIONS).map(|revision| (revision.name, String::new())).collect()
 }
 
 async fn definitions(visitor: &Visitor, value: &str) -> Result<Vec<(String, String)>, Problem> {
@@ -151,7 +151,7 @@ async fn definitions(visitor: &Visitor, value: &str) -> Result<Vec<(String, Stri
     let found = answer.results.into_iter().filter_map(|result| result.symbol);
     let mut known = BTreeSet::new();
     let new = found.filter(|symbol| known.insert(symbol.name.clone()));
-    Ok(new.take(MOST).map(|symbol| (symbol.name, symbol.kind)).collect())
+    Ok(new.take(MAX_SUGGESTIONS).map(|symbol| (symbol.name, symbol.kind)).collect())
 }
 
 #[cfg(test)]

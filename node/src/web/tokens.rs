@@ -15,13 +15,13 @@ use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
 #[derive(Debug, Default, Deserialize)]
-pub struct Wanted {
+pub struct ListParameters {
     #[serde(default)]
     all: bool,
     cursor: Option<String>,
 }
 
-struct Shown {
+struct TokenView {
     about: Token,
     roles: String,
     state: String,
@@ -29,7 +29,7 @@ struct Shown {
     is_valid: bool,
 }
 
-impl From<Token> for Shown {
+impl From<Token> for TokenView {
     fn from(about: Token) -> Self {
         let state = match (&about.revoked_at, &about.expires_at) {
             (Some(at), _) => format!("revoked {}", text::time(at)),
@@ -49,7 +49,7 @@ impl From<Token> for Shown {
 #[derive(Template)]
 #[template(path = "tokens.html")]
 struct TokensPage {
-    tokens: Vec<Shown>,
+    tokens: Vec<TokenView>,
     all: bool,
     may_see_all: bool,
     pages: Pages,
@@ -59,7 +59,7 @@ struct TokensPage {
 
 async fn shown(
     visitor: &Visitor,
-    wanted: Wanted,
+    wanted: ListParameters,
     secret: Option<String>,
 ) -> Result<Response, Problem> {
     let filter = format!("?all={}", wanted.all);
@@ -67,7 +67,7 @@ async fn shown(
     let found: TokenList = visitor.get(&asked).await?;
     let list = format!("/tokens{filter}");
     let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
-    let tokens = found.tokens.into_iter().map(Shown::from).collect();
+    let tokens = found.tokens.into_iter().map(TokenView::from).collect();
     let may_see_all = visitor.may(Action::ManageTokens);
     let shown = TokensPage { tokens, all: wanted.all, may_see_all, pages, secret };
     page(&visitor.frame("Tokens").at("/tokens"), &shown)
@@ -75,7 +75,7 @@ async fn shown(
 
 pub async fn list(
     visitor: Visitor,
-    Parameters(wanted): Parameters<Wanted>,
+    Parameters(wanted): Parameters<ListParameters>,
 ) -> Result<Response, Problem> {
     shown(&visitor, wanted, None).await
 }
@@ -93,7 +93,7 @@ pub async fn create(visitor: Visitor, Form(form): Form<TokenForm>) -> Result<Res
         ..TokenRequest::default()
     };
     let created: CreatedToken = visitor.post("/api/v1/tokens", &request).await?;
-    let mut response = shown(&visitor, Wanted::default(), Some(created.secret)).await?;
+    let mut response = shown(&visitor, ListParameters::default(), Some(created.secret)).await?;
     // The page shows a secret, so browsers must not cache it even for the back button.
     let never = axum::http::HeaderValue::from_static("no-store");
     response.headers_mut().insert(axum::http::header::CACHE_CONTROL, never);

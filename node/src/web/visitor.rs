@@ -27,7 +27,7 @@ use crate::telemetry::request::current;
 
 /// The shared state of all pages.
 #[derive(Clone)]
-pub struct Entrance {
+pub struct PageState {
     pub api: Router,
     pub state: Arc<AppState>,
 }
@@ -51,7 +51,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Visitor {
 
 /// Identifies the visitor by the session cookie. Without a session, redirects to the sign-in.
 pub async fn admit(
-    State(Entrance { api, state }): State<Entrance>,
+    State(PageState { api, state }): State<PageState>,
     mut request: Request,
     next: Next,
 ) -> Response {

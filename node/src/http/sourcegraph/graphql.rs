@@ -16,7 +16,7 @@ use super::parse::PatternType;
 use super::{Plan, REFUSED, matches_of, milliseconds, page_of, plan, refused};
 use crate::api::sourcegraph::{Alert, in_graphql};
 use crate::http::AppState;
-use crate::http::access::By;
+use crate::http::access::Authorized;
 use crate::http::answer::Collected;
 use crate::http::contents::contents;
 use crate::http::extract::JsonBody;
@@ -51,7 +51,7 @@ pub struct Variables {
 ))]
 pub async fn sourcegraph_graphql(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Extension(Routes(api)): Extension<Routes>,
     JsonBody(question): JsonBody<Question>,
 ) -> Response {

@@ -20,10 +20,10 @@ use tower::ServiceExt;
 use super::list::list;
 use super::query::Query;
 use super::stream::stream;
-use super::{Asker, answer, message, names_of, refused};
+use super::{Requester, answer, message, names_of, refused};
 use crate::api::zoekt::ZoektOptions;
 use crate::http::AppState;
-use crate::http::access::By;
+use crate::http::access::Authorized;
 use crate::http::in_process::{InProcess, Routes};
 use crate::http::problem::Problem;
 
@@ -35,12 +35,12 @@ use crate::http::problem::Problem;
 ))]
 pub async fn zoekt_grpc(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Extension(Routes(api)): Extension<Routes>,
     request: Request,
 ) -> Response {
     let most = usize::try_from(state.config.max_body_bytes).unwrap_or(usize::MAX);
-    let by = Asker { api: InProcess::new(api, Arc::clone(&caller)), state, caller };
+    let by = Requester { api: InProcess::new(api, Arc::clone(&caller)), state, caller };
     let service = WebserverServiceServer::new(by).max_decoding_message_size(most);
     match service.oneshot(request).await {
         Ok(response) => response.map(Body::new),
@@ -48,7 +48,7 @@ pub async fn zoekt_grpc(
     }
 }
 
-impl Asker {
+impl Requester {
     async fn query(&self, query: Option<Q>) -> Result<Query, Problem> {
         let Some(query) = query else { return Ok(Query::All) };
         let ids = message::ids_in(&query).map_err(refused)?;
@@ -68,7 +68,7 @@ impl Asker {
 }
 
 #[tonic::async_trait]
-impl WebserverService for Asker {
+impl WebserverService for Requester {
     async fn search(
         &self,
         request: tonic::Request<SearchRequest>,

@@ -13,7 +13,7 @@ use super::query::Query;
 use super::{answered, body_of, found, parse, refused, replace_repositories, repositories_where};
 use crate::api::zoekt::{ZoektError, ZoektListReply, ZoektListRequest, read};
 use crate::http::AppState;
-use crate::http::access::By;
+use crate::http::access::Authorized;
 use crate::http::problem::Problem;
 use crate::http::search::check_query;
 
@@ -25,7 +25,7 @@ use crate::http::search::check_query;
 ))]
 pub async fn zoekt_list(
     State(state): State<Arc<AppState>>,
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     body: Result<Bytes, BytesRejection>,
 ) -> Response {
     answered(async { run(&state, &caller, &body_of(body)?).await }.await).await

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use crate::api::bytes_of;
-use crate::http::access::By;
+use crate::http::access::Authorized;
 use crate::http::extract::Parameters;
 use crate::http::in_process::{InProcess, Routes};
 use crate::http::problem::Problem;
@@ -37,7 +37,7 @@ pub struct PrintParameters {
     (status = 404, description = "There is no such file, or the caller may not read it"),
 ))]
 pub async fn zoekt_print(
-    By { caller, .. }: By,
+    Authorized { caller, .. }: Authorized,
     Extension(Routes(api)): Extension<Routes>,
     Parameters(asked): Parameters<PrintParameters>,
 ) -> Result<Response, Problem> {

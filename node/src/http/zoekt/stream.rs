@@ -14,7 +14,7 @@ use tonic::Status;
 
 use super::grpc::status;
 use super::query::Query;
-use super::{Asker, plan, whole_files};
+use super::{Requester, plan, whole_files};
 use crate::api::result::write_result;
 use crate::api::search::SearchResult;
 use crate::api::zoekt::{Returned, ZoektOptions, ZoektReply};
@@ -32,15 +32,15 @@ const MESSAGE_BYTES: usize = 1 << 20;
 /// Streams messages of files in rank order, then one with the statistics. Dropping the stream
 /// cancels the search.
 pub async fn stream(
-    by: &Asker,
+    by: &Requester,
     query: Query,
     options: ZoektOptions,
 ) -> Result<impl Stream<Item = Result<StreamSearchResponse, Status>> + use<>, Problem> {
-    let Asker { state, caller, api } = by;
+    let Requester { state, caller, api } = by;
     let (request, missing) = plan(by, query, &options).await?;
     let (sender, messages) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let files = Files {
-        sender: sender.sharing(&state.searches),
+        sender: sender.with_slot(&state.searches),
         api: api.clone(),
         runtime: Handle::current(),
         sent: Mutex::new(Sent { returned: Returned::new(options), bytes_read: 0 }),

@@ -6,19 +6,19 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use aeterna_index::search::{Match, Output, Progress, Ranked, SearchResponse};
 
 /// Passes on the results after the first `left` documents.
-pub struct Rest<'a> {
+pub struct Remainder<'a> {
     output: &'a dyn Output,
     /// Documents that are still to be skipped.
     left: AtomicUsize,
 }
 
-impl<'a> Rest<'a> {
+impl<'a> Remainder<'a> {
     pub fn new(output: &'a dyn Output, sent: usize) -> Self {
         Self { output, left: AtomicUsize::new(sent) }
     }
 }
 
-impl Output for Rest<'_> {
+impl Output for Remainder<'_> {
     fn write(&self, found: Match, into: &mut Vec<u8>) {
         self.output.write(found, into);
     }

@@ -10,17 +10,17 @@ use super::problem::Problem;
 
 /// Marks a request on a connection beyond the limit.
 #[derive(Clone, Copy, Debug)]
-pub struct Crowded;
+pub struct OverLimit;
 
 /// Paths that are still served.
-const WATCHERS: [&str; 4] = ["/livez", "/readyz", "/metrics", "/internal/shutdown"];
+const EXEMPT_PATHS: [&str; 4] = ["/livez", "/readyz", "/metrics", "/internal/shutdown"];
 
 /// Refuses other requests on such a connection, and closes it after its first response.
 pub async fn shed(request: Request, next: Next) -> Response {
-    if request.extensions().get::<Crowded>().is_none() {
+    if request.extensions().get::<OverLimit>().is_none() {
         return next.run(request).await;
     }
-    let mut response = match WATCHERS.contains(&request.uri().path()) {
+    let mut response = match EXEMPT_PATHS.contains(&request.uri().path()) {
         true => next.run(request).await,
         false => Problem::unavailable(
             "too-many-connections",

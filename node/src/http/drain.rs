@@ -16,9 +16,9 @@ pub async fn end_connections(
     request: Request,
     next: Next,
 ) -> Response {
-    let is_told = request.version() <= Version::HTTP_11;
+    let is_http_1 = request.version() <= Version::HTTP_11;
     let mut response = next.run(request).await;
-    if is_told && state.stop.asked.is_cancelled() {
+    if is_http_1 && state.stop.asked.is_cancelled() {
         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     }
     response

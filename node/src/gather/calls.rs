@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use aeterna_index::search::{Output, SearchError};
 use tokio::time::timeout;
 
-use super::held::told;
-use super::part::Parts;
-use super::plan::{self, Ask};
-use super::{Begin, Failed, GatherError, Gathering, Part, part_request, remote, start_part};
+use super::shards::unserved_warnings;
+use super::part::MessageStream;
+use super::plan::{self, Assignment};
+use super::{Begin, Failed, GatherError, Gathering, Message, part_request, remote, start_part};
 
 /// Limit of nodes that are asked for the same shards, one after another.
 const MOST_TRIES: usize = 4;
@@ -21,34 +21,34 @@ const REFRESH: Duration = Duration::from_secs(1);
 const LOOK_AGAIN: Duration = Duration::from_millis(25);
 
 /// A call to a node for its part of the search.
-pub struct Asking {
+pub struct Call {
     /// `None` once it has ended. Dropping it cancels the node's search.
-    parts: Option<Parts>,
+    parts: Option<MessageStream>,
     /// When the node counts as slow; `None` if it no longer can.
     slow_at: Option<Instant>,
     /// Hedged calls to other nodes for the same shards.
-    rivals: Vec<Rival>,
+    hedges: Vec<Hedge>,
 }
 
 /// A hedged call.
-struct Rival {
-    ask: Ask,
-    parts: Parts,
-    /// Messages received so far, held until all rivals have answered.
-    said: Vec<Part>,
-    is_heard: bool,
+struct Hedge {
+    assignment: Assignment,
+    parts: MessageStream,
+    /// Messages received so far, held until all hedged calls have answered.
+    received: Vec<Message>,
+    has_responded: bool,
 }
 
 enum Next {
     /// A message of the node itself; `None` if the connection was lost.
-    Own(Option<Part>),
-    /// The same of the rival with this index.
-    Rival(usize, Option<Part>),
+    Own(Option<Message>),
+    /// The same of the hedged call with this index.
+    Hedge(usize, Option<Message>),
     /// A timeout: the node is slow, or the search has reached its deadline.
     Late,
 }
 
-impl Asking {
+impl Call {
     pub fn is_open(&self) -> bool {
         self.parts.is_some()
     }
@@ -62,8 +62,8 @@ impl Asking {
         }
     }
 
-    fn is_heard(&self) -> bool {
-        self.parts.as_ref().is_none_or(|parts| parts.heard.load(Ordering::Acquire))
+    fn has_responded(&self) -> bool {
+        self.parts.as_ref().is_none_or(|parts| parts.responded.load(Ordering::Acquire))
     }
 
     async fn next(&mut self) -> Next {
@@ -74,10 +74,10 @@ impl Asking {
                 return Poll::Ready(Next::Own(part));
             }
             let waited_for =
-                self.rivals.iter_mut().enumerate().filter(|(_, rival)| !rival.is_heard);
-            for (number, rival) in waited_for {
-                if let Poll::Ready(part) = rival.parts.parts.poll_recv(context) {
-                    return Poll::Ready(Next::Rival(number, part));
+                self.hedges.iter_mut().enumerate().filter(|(_, hedge)| !hedge.has_responded);
+            for (number, hedge) in waited_for {
+                if let Poll::Ready(part) = hedge.parts.parts.poll_recv(context) {
+                    return Poll::Ready(Next::Hedge(number, part));
                 }
             }
             Poll::Pending
@@ -87,32 +87,32 @@ impl Asking {
 }
 
 impl Gathering<'_> {
-    pub(super) fn ask(&mut self, place: usize) {
-        let parts = self.parts_of(&self.asked.asks[place]);
-        let is_here = self.asked.asks[place].node == *self.cluster.name();
+    pub(super) fn start_call(&mut self, place: usize) {
+        let parts = self.open_stream(&self.plan.assignments[place]);
+        let is_here = self.plan.assignments[place].node == *self.cluster.name();
         let slow_after = self.slow_after.filter(|_| !is_here);
         let slow_at = slow_after.map(|after| Instant::now() + after);
-        self.asking.push(Asking { parts: Some(parts), slow_at, rivals: Vec::new() });
+        self.calls.push(Call { parts: Some(parts), slow_at, hedges: Vec::new() });
     }
 
-    fn parts_of(&self, ask: &Ask) -> Parts {
+    fn open_stream(&self, assignment: &Assignment) -> MessageStream {
         let _runtime = self.runtime.enter();
-        let request = part_request(self.request, ask, self.asked.asks.len(), self.page);
-        if ask.node == *self.cluster.name() {
+        let request = part_request(self.request, assignment, self.plan.assignments.len(), self.page);
+        if assignment.node == *self.cluster.name() {
             return start_part(
                 (self.cluster, self.access, self.pages),
                 self.caller,
                 request,
-                &ask.shards,
+                &assignment.shards,
                 None,
             );
         }
-        if let Some(left) = self.cluster.busy().left(&ask.node) {
-            let busy = GatherError::Busy { node: ask.node.clone(), left };
-            return Parts::failed(Failed::Refused(busy));
+        if let Some(left) = self.cluster.busy().left(&assignment.node) {
+            let busy = GatherError::Busy { node: assignment.node.clone(), left };
+            return MessageStream::failed(Failed::Refused(busy));
         }
         self.cluster.hedging().asked();
-        remote::start(self.cluster, self.caller, request, ask, self.until)
+        remote::start(self.cluster, self.caller, request, assignment, self.until)
     }
 
     /// Waits for the next message of a node, and handles it.
@@ -121,61 +121,61 @@ impl Gathering<'_> {
         source: usize,
         output: Option<&dyn Output>,
     ) -> Result<(), GatherError> {
-        let asking = &mut self.asking[source];
-        let Some(parts) = &mut asking.parts else { return Ok(()) };
+        let call = &mut self.calls[source];
+        let Some(parts) = &mut call.parts else { return Ok(()) };
         let next = match parts.parts.try_recv() {
             Ok(part) => Next::Own(Some(part)),
             Err(_) => {
-                let until = asking.slow_at.map_or(self.until, |at| at.min(self.until));
+                let until = call.slow_at.map_or(self.until, |at| at.min(self.until));
                 let left = until.saturating_duration_since(Instant::now());
-                let next = async { timeout(left, asking.next()).await.unwrap_or(Next::Late) };
+                let next = async { timeout(left, call.next()).await.unwrap_or(Next::Late) };
                 self.runtime.block_on(next)
             }
         };
         if self.request.cancel.is_cancelled() {
             return Err(SearchError::Cancelled.into());
         }
-        let broke_off = || Part::Failed(Failed::Broken("it broke off".to_owned()));
+        let broke_off = || Message::Failed(Failed::Broken("it broke off".to_owned()));
         match next {
-            Next::Own(part) => self.take(source, part.unwrap_or_else(broke_off), output),
-            Next::Rival(number, part) => {
-                self.take_of_rival(source, number, part.unwrap_or_else(broke_off), output)
+            Next::Own(part) => self.handle(source, part.unwrap_or_else(broke_off), output),
+            Next::Hedge(number, part) => {
+                self.handle_hedged(source, number, part.unwrap_or_else(broke_off), output)
             }
             Next::Late if Instant::now() < self.until => {
                 self.hedge(source);
                 Ok(())
             }
-            Next::Late => self.take(source, Part::Failed(Failed::Silent), output),
+            Next::Late => self.handle(source, Message::Failed(Failed::Silent), output),
         }
     }
 
-    fn take(
+    fn handle(
         &mut self,
         source: usize,
-        part: Part,
+        part: Message,
         output: Option<&dyn Output>,
     ) -> Result<(), GatherError> {
-        if matches!(part, Part::Ranked(_) | Part::Paused(_) | Part::End(_)) {
-            self.asking[source].slow_at = None;
-            self.call_off(source, "lost");
+        if matches!(part, Message::Ranked(_) | Message::Paused(_) | Message::End(_)) {
+            self.calls[source].slow_at = None;
+            self.cancel_hedges(source, "lost");
         }
         match part {
-            Part::Begin(begin) => return self.begun(source, begin),
-            Part::InParts(found) => self.gather.in_parts(source, found),
-            Part::Ranked(ranked) => self.gather.push(source, ranked),
-            Part::Progress(None) => {}
-            Part::Progress(Some(progress)) => {
+            Message::Begin(begin) => return self.handle_begin(source, begin),
+            Message::InParts(found) => self.gather.in_parts(source, found),
+            Message::Ranked(ranked) => self.gather.push(source, ranked),
+            Message::Progress(None) => {}
+            Message::Progress(Some(progress)) => {
                 let together = self.gather.progress(source, progress);
                 if let Some(output) = output {
                     output.progress(together);
                 }
             }
-            Part::Paused(so_far) => self.gather.pause(source, *so_far),
-            Part::End(ending) => {
+            Message::Paused(so_far) => self.gather.pause(source, *so_far),
+            Message::End(ending) => {
                 self.gather.end(source, *ending);
                 self.answered(source);
             }
-            Part::Failed(failed) => return self.failed(source, failed, output),
+            Message::Failed(failed) => return self.failed(source, failed, output),
         }
         Ok(())
     }
@@ -183,28 +183,28 @@ impl Gathering<'_> {
     /// Ends a call whose part is complete.
     pub(super) fn answered(&mut self, source: usize) {
         self.cluster.metrics().part("answered");
-        self.asking[source].parts = None;
+        self.calls[source].parts = None;
     }
 
     /// Handles a node's first message: asks other nodes for the shards that it does not search.
-    fn begun(&mut self, source: usize, begin: Begin) -> Result<(), GatherError> {
+    fn handle_begin(&mut self, source: usize, begin: Begin) -> Result<(), GatherError> {
         let Begin { map_version, mut away, pinned } = begin;
         self.gather.begin(source, pinned);
         // A node may send this message again. Ignore shards for which others have been asked
         // already.
-        away.retain(|away| self.asked.asks[source].shards.contains_key(&away.shard));
+        away.retain(|away| self.plan.assignments[source].shards.contains_key(&away.shard));
         if !away.is_empty() {
-            // The rivals were asked for the complete set of shards, which now has been split
+            // The hedged calls were asked for the complete set of shards, which now has been split
             // differently.
-            self.call_off(source, "failed");
+            self.cancel_hedges(source, "failed");
         }
         let shards: Vec<u32> = away.iter().map(|away| away.shard).collect();
-        let left = self.ask_instead(source, &shards, map_version);
-        let ask = &mut self.asked.asks[source];
-        ask.shards.retain(|shard, _| !shards.contains(shard));
+        let left = self.reassign(source, &shards, map_version);
+        let assignment = &mut self.plan.assignments[source];
+        assignment.shards.retain(|shard, _| !shards.contains(shard));
         away.retain(|away| left.contains(&away.shard));
         if self.request.require_complete && !away.is_empty() {
-            return Err(SearchError::Incomplete(told(&away)).into());
+            return Err(SearchError::Incomplete(unserved_warnings(&away)).into());
         }
         self.away.extend(away);
         Ok(())
@@ -216,10 +216,10 @@ impl Gathering<'_> {
         failed: Failed,
         output: Option<&dyn Output>,
     ) -> Result<(), GatherError> {
-        self.asking[source].parts = None;
+        self.calls[source].parts = None;
         self.cluster.metrics().part(failed.outcome());
-        let ask = &self.asked.asks[source];
-        let (node, is_later_page) = (ask.node.clone(), ask.cursor.is_some());
+        let assignment = &self.plan.assignments[source];
+        let (node, is_later_page) = (assignment.node.clone(), assignment.cursor.is_some());
         let is_for_all =
             |error: &GatherError| error.is_of_request() && !(is_later_page && error.is_gone());
         let failed = match failed {
@@ -231,15 +231,15 @@ impl Gathering<'_> {
         {
             self.cluster.busy().says(&node, again_after);
         }
-        if !self.asking[source].rivals.is_empty() {
+        if !self.calls[source].hedges.is_empty() {
             return self.take_over(source, output);
         }
-        let shards: Vec<u32> = self.asked.asks[source].shards.keys().copied().collect();
-        let left = self.ask_instead(source, &shards, 0);
+        let shards: Vec<u32> = self.plan.assignments[source].shards.keys().copied().collect();
+        let left = self.reassign(source, &shards, 0);
         if left.is_empty() || left.len() < shards.len() {
             tracing::info!(%node, shards = shards.len(), "asking other holders of the shards");
             self.gather.leave_out(source);
-            self.asked.asks[source].shards.clear();
+            self.plan.assignments[source].shards.clear();
         }
         if left.is_empty() {
             return Ok(());
@@ -261,7 +261,7 @@ impl Gathering<'_> {
         if left.len() == shards.len() {
             self.gather.fail(source, skipped);
         } else {
-            self.asked.missing.extend(left);
+            self.plan.missing.extend(left);
             self.gather.miss(skipped);
         }
         Ok(())
@@ -269,28 +269,28 @@ impl Gathering<'_> {
 
     /// Asks other nodes for shards that a node failed to search. Returns the shards that no other
     /// node holds. `version` is a version of the shard map that is known to exist.
-    fn ask_instead(&mut self, source: usize, shards: &[u32], version: u64) -> Vec<u32> {
-        let ask = self.asked.asks[source].clone();
+    fn reassign(&mut self, source: usize, shards: &[u32], version: u64) -> Vec<u32> {
+        let assignment = self.plan.assignments[source].clone();
         let is_late = Instant::now() >= self.until;
-        if shards.is_empty() || is_late || ask.tried.len() + 1 >= MOST_TRIES {
+        if shards.is_empty() || is_late || assignment.tried.len() + 1 >= MOST_TRIES {
             return shards.to_vec();
         }
-        let (mut asks, mut left) = plan::instead(self.cluster, &ask, shards);
+        let (mut assignments, mut left) = plan::replacements(self.cluster, &assignment, shards);
         if !left.is_empty() && self.refresh_map(version) {
-            let (others, nobody) = plan::instead(self.cluster, &ask, &left);
-            asks.extend(others);
+            let (others, nobody) = plan::replacements(self.cluster, &assignment, &left);
+            assignments.extend(others);
             left = nobody;
         }
-        for ask in asks {
-            self.add(ask);
-            self.ask(self.asked.asks.len() - 1);
+        for assignment in assignments {
+            self.add(assignment);
+            self.start_call(self.plan.assignments.len() - 1);
         }
         left
     }
 
-    fn add(&mut self, ask: Ask) -> usize {
-        let source = self.gather.add(ask.begin);
-        self.asked.asks.push(ask);
+    fn add(&mut self, assignment: Assignment) -> usize {
+        let source = self.gather.add(assignment.begin);
+        self.plan.assignments.push(assignment);
         source
     }
 
@@ -311,60 +311,60 @@ impl Gathering<'_> {
 
     /// Starts hedged calls if this node is slow and most others are not.
     fn hedge(&mut self, source: usize) {
-        let heard = self.asking.iter().filter(|asking| asking.is_heard()).count();
-        if self.asking[source].is_heard() || heard * 2 < self.asking.len() {
-            self.asking[source].slow_at = Some(Instant::now() + LOOK_AGAIN);
+        let responded = self.calls.iter().filter(|call| call.has_responded()).count();
+        if self.calls[source].has_responded() || responded * 2 < self.calls.len() {
+            self.calls[source].slow_at = Some(Instant::now() + LOOK_AGAIN);
             return;
         }
-        self.asking[source].slow_at = None;
-        let ask = &self.asked.asks[source];
-        let shards: Vec<u32> = ask.shards.keys().copied().collect();
-        let (asks, left) = plan::instead(self.cluster, ask, &shards);
-        if !left.is_empty() || asks.is_empty() {
+        self.calls[source].slow_at = None;
+        let assignment = &self.plan.assignments[source];
+        let shards: Vec<u32> = assignment.shards.keys().copied().collect();
+        let (assignments, left) = plan::replacements(self.cluster, assignment, &shards);
+        if !left.is_empty() || assignments.is_empty() {
             return;
         }
-        if !self.cluster.hedging().take(asks.len()) {
+        if !self.cluster.hedging().take(assignments.len()) {
             self.cluster.metrics().hedged("refused");
             return;
         }
-        tracing::debug!(node = %ask.node, "slow: others are asked for the same");
-        let rivals = asks.into_iter().map(|ask| {
-            let parts = self.parts_of(&ask);
-            Rival { ask, parts, said: Vec::new(), is_heard: false }
+        tracing::debug!(node = %assignment.node, "slow: others are asked for the same");
+        let hedges = assignments.into_iter().map(|assignment| {
+            let parts = self.open_stream(&assignment);
+            Hedge { assignment, parts, received: Vec::new(), has_responded: false }
         });
-        self.asking[source].rivals = rivals.collect();
+        self.calls[source].hedges = hedges.collect();
     }
 
     /// Cancels the hedged calls for a node.
-    fn call_off(&mut self, source: usize, outcome: &'static str) {
-        let rivals = std::mem::take(&mut self.asking[source].rivals);
-        if !rivals.is_empty() {
+    fn cancel_hedges(&mut self, source: usize, outcome: &'static str) {
+        let hedges = std::mem::take(&mut self.calls[source].hedges);
+        if !hedges.is_empty() {
             self.cluster.metrics().hedged(outcome);
         }
     }
 
-    fn take_of_rival(
+    fn handle_hedged(
         &mut self,
         source: usize,
         number: usize,
-        part: Part,
+        part: Message,
         output: Option<&dyn Output>,
     ) -> Result<(), GatherError> {
-        let asking = &mut self.asking[source];
-        let rival = &mut asking.rivals[number];
+        let call = &mut self.calls[source];
+        let hedge = &mut call.hedges[number];
         match &part {
-            Part::Progress(_) => return Ok(()),
-            Part::InParts(_) => {}
-            // Rivals must hold all of the shards, or their results cannot replace the node's.
-            Part::Begin(begin) if begin.away.is_empty() => {}
-            Part::Begin(_) | Part::Failed(_) => {
-                self.call_off(source, "failed");
+            Message::Progress(_) => return Ok(()),
+            Message::InParts(_) => {}
+            // Hedged calls must hold all of the shards, or their results cannot replace the node's.
+            Message::Begin(begin) if begin.away.is_empty() => {}
+            Message::Begin(_) | Message::Failed(_) => {
+                self.cancel_hedges(source, "failed");
                 return Ok(());
             }
-            Part::Ranked(_) | Part::Paused(_) | Part::End(_) => rival.is_heard = true,
+            Message::Ranked(_) | Message::Paused(_) | Message::End(_) => hedge.has_responded = true,
         }
-        rival.said.push(part);
-        match asking.rivals.iter().all(|rival| rival.is_heard) {
+        hedge.received.push(part);
+        match call.hedges.iter().all(|hedge| hedge.has_responded) {
             true => {
                 self.cluster.metrics().part("left");
                 self.take_over(source, output)
@@ -373,18 +373,18 @@ impl Gathering<'_> {
         }
     }
 
-    /// Replaces a node by its rivals.
+    /// Replaces a node by its hedged calls.
     fn take_over(&mut self, source: usize, output: Option<&dyn Output>) -> Result<(), GatherError> {
-        let rivals = std::mem::take(&mut self.asking[source].rivals);
+        let hedges = std::mem::take(&mut self.calls[source].hedges);
         self.cluster.metrics().hedged("won");
-        self.asking[source].parts = None;
+        self.calls[source].parts = None;
         self.gather.leave_out(source);
-        self.asked.asks[source].shards.clear();
-        for Rival { ask, parts, said, .. } in rivals {
-            let source = self.add(ask);
-            self.asking.push(Asking { parts: Some(parts), slow_at: None, rivals: Vec::new() });
-            for part in said {
-                self.take(source, part, output)?;
+        self.plan.assignments[source].shards.clear();
+        for Hedge { assignment, parts, received, .. } in hedges {
+            let source = self.add(assignment);
+            self.calls.push(Call { parts: Some(parts), slow_at: None, hedges: Vec::new() });
+            for part in received {
+                self.handle(source, part, output)?;
             }
         }
         Ok(())

@@ -12,39 +12,39 @@ use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use super::Wanted;
-use super::plan::named;
+use super::plan::shard_names;
 use crate::access::Access;
 
 /// The requested shards, by whether this node can search them.
 #[derive(Debug, Default)]
-pub struct HeldOf {
+pub struct LocalShards {
     pub serving: Vec<u32>,
-    pub away: Vec<Away>,
+    pub away: Vec<UnservedShard>,
     /// Warnings about outdated shards and repositories.
     pub stale: Vec<Skipped>,
 }
 
 /// A shard that a node does not search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Away {
+pub struct UnservedShard {
     pub shard: u32,
     /// Whether another node has it now; otherwise this node is about to open it.
     pub elsewhere: bool,
 }
 
 /// Returns the warnings about shards that no queried node serves.
-pub fn told(away: &[Away]) -> Vec<Skipped> {
+pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Skipped> {
     let kinds = [
         (SkipReason::ShardRestoring, "shards are being restored", false),
         (SkipReason::ShardUnavailable, "shards have changed hands", true),
     ];
-    let told = kinds.into_iter().filter_map(|(reason, message, elsewhere)| {
+    let unserved_warnings = kinds.into_iter().filter_map(|(reason, message, elsewhere)| {
         let of_kind = away.iter().filter(|away| away.elsewhere == elsewhere);
-        let items = named(of_kind.map(|away| away.shard));
+        let items = shard_names(of_kind.map(|away| away.shard));
         let message = format!("{} {message}", items.len());
         (!items.is_empty()).then_some(Skipped { reason, message, items })
     });
-    told.collect()
+    unserved_warnings.collect()
 }
 
 /// Returns the shards that this node can search, and the repositories in them that the caller may
@@ -57,21 +57,21 @@ pub fn told(away: &[Away]) -> Vec<Skipped> {
 /// Copies of shards are first compared with the catalog, so that they contain or report everything
 /// that was indexed before the search. If the catalog does not answer, they are reported as
 /// possibly outdated.
-pub fn held_and_visible(
+pub fn searchable_shards(
     (manager, access): (&RepoManager, &Access),
     map: &ShardMap,
     wanted: &Wanted,
     (caller, about): (&Caller, About),
-) -> (HeldOf, Visible) {
-    let before = held_of(manager, map, wanted, true);
+) -> (LocalShards, Visible) {
+    let before = classify(manager, map, wanted, true);
     let has_copies = before.serving.iter().any(|shard| manager.searched_copy(*shard).is_some());
     let are_compared = !has_copies || compare_copies(manager);
     let visible = access.visible(caller, about);
     let serving = before.serving.iter().filter_map(|shard| Some((*shard, *wanted.get(shard)?)));
-    let mut held = held_of(manager, map, &serving.collect(), are_compared);
-    held.away.extend(before.away);
-    held.stale.extend(outdated(manager, &held.serving, &visible));
-    (held, visible)
+    let mut local = classify(manager, map, &serving.collect(), are_compared);
+    local.away.extend(before.away);
+    local.stale.extend(outdated(manager, &local.serving, &visible));
+    (local, visible)
 }
 
 /// Compares copies of shards with the catalog; returns whether it answered. The task that follows
@@ -114,35 +114,35 @@ fn outdated(manager: &RepoManager, serving: &[u32], visible: &Visible) -> Option
 ///
 /// Copies are searched regardless of the current owner, as they follow the uploads of every owner.
 /// Their age is known, and their gaps if they are compared with the catalog.
-fn held_of(manager: &RepoManager, map: &ShardMap, wanted: &Wanted, are_compared: bool) -> HeldOf {
-    let mut held = HeldOf::default();
+fn classify(manager: &RepoManager, map: &ShardMap, wanted: &Wanted, are_compared: bool) -> LocalShards {
+    let mut local = LocalShards::default();
     let mut stale = Vec::new();
     for (shard, epoch) in wanted {
         let newest = map.shard(ShardId(*shard)).map_or(0, |shard| shard.epoch.0).max(*epoch);
-        let is_newest = |open: Option<u64>| open.is_some_and(|held| held >= newest);
+        let is_newest = |open: Option<u64>| open.is_some_and(|epoch| epoch >= newest);
         let open = manager.searches(*shard);
         if is_newest(open) {
-            held.serving.push(*shard);
+            local.serving.push(*shard);
         } else if let Some(copy) = manager.searched_copy(*shard) {
-            held.serving.push(*shard);
+            local.serving.push(*shard);
             if copy.is_stale || !are_compared {
                 stale.push(*shard);
             }
         } else if is_newest(manager.searches(*shard)) {
             // This node became the owner of its copy between the two checks.
-            held.serving.push(*shard);
+            local.serving.push(*shard);
         } else {
             // A shard that is open under an older epoch belongs to another node now; others are
             // about to be opened here.
-            held.away.push(Away { shard: *shard, elsewhere: open.is_some() });
+            local.away.push(UnservedShard { shard: *shard, elsewhere: open.is_some() });
         }
     }
     if !stale.is_empty() {
-        held.stale.push(Skipped {
+        local.stale.push(Skipped {
             reason: SkipReason::IndexStale,
             message: format!("{} shards were searched in copies that may be old", stale.len()),
-            items: named(stale.into_iter()),
+            items: shard_names(stale.into_iter()),
         });
     }
-    held
+    local
 }
