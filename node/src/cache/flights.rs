@@ -1,10 +1,11 @@
 //! Merges concurrent cache misses: one thread computes the value, and the others wait for it.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::body::Bytes;
+use parking_lot::{Condvar, Mutex};
 
 use super::key::Key;
 
@@ -33,7 +34,7 @@ pub enum FlightState {
 impl Flights {
     /// Returns the computation of a key, and whether it is new. The caller must end a new one.
     pub fn join(&self, key: &Key) -> (Arc<Flight>, bool) {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         if let Some(flight) = all.get(key) {
             return (Arc::clone(flight), false);
         }
@@ -44,10 +45,10 @@ impl Flights {
 
     /// Ends the computation of a key. Further calls have no effect.
     pub fn end(&self, key: &Key, flight: &Arc<Flight>, value: Option<Bytes>) {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         if all.get(key).is_some_and(|known| Arc::ptr_eq(known, flight)) {
             all.remove(key);
-            *lock(&flight.state) = value.map_or(FlightState::Abandoned, FlightState::Ended);
+            *flight.state.lock() = value.map_or(FlightState::Abandoned, FlightState::Ended);
             flight.changed.notify_all();
         }
     }
@@ -56,15 +57,10 @@ impl Flights {
 impl Flight {
     /// Waits for the end of the computation, until a deadline or until `is_wanted` returns false.
     pub fn wait(&self, until: Instant, is_wanted: &dyn Fn() -> bool) -> FlightState {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         while matches!(*state, FlightState::Running) && Instant::now() < until && is_wanted() {
-            let waited = self.changed.wait_timeout(state, POLL_INTERVAL);
-            state = waited.unwrap_or_else(PoisonError::into_inner).0;
+            self.changed.wait_for(&mut state, POLL_INTERVAL);
         }
         state.clone()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,10 +1,10 @@
 //! An in-memory cache with a size limit, which evicts the least recently used values.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use axum::body::Bytes;
+use parking_lot::Mutex;
 
 use super::key::Key;
 use super::{EXPIRES_AFTER, Store, Unavailable};
@@ -42,12 +42,12 @@ impl Memory {
 
 impl Store for Memory {
     fn get(&self, key: &Key) -> Result<Option<Bytes>, Unavailable> {
-        let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.entries.lock();
         Ok(entries.get(key, Instant::now()))
     }
 
     fn put(&self, key: &Key, value: Bytes) {
-        let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut entries = self.entries.lock();
         entries.remove(key);
         if value.len() + ENTRY_BYTES <= self.most {
             entries.insert(*key, value, Instant::now() + EXPIRES_AFTER);

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use axum::body::Bytes;
 use tokio::task::block_in_place;
 
-use self::flights::{Flight, Flights, FlightState};
+use self::flights::{Flight, FlightState, Flights};
 pub use self::key::{Digester, Key, Kind};
 use self::memory::Memory;
 use self::redis::Redis;

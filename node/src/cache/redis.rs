@@ -5,10 +5,11 @@
 //! one timeout.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::body::Bytes;
+use parking_lot::Mutex;
 use redis::aio::{ConnectionManager, ConnectionManagerConfig};
 use redis::cluster::ClusterClient;
 use redis::cluster_async::ClusterConnection;
@@ -80,7 +81,8 @@ impl Redis {
     ///
     /// Outside of a Tokio runtime.
     pub fn connect(servers: Vec<Url>, password: Option<PathBuf>) -> Self {
-        let state = ConnectionState { connection: None, is_up: false, logged_at: None, is_awaited: true };
+        let state =
+            ConnectionState { connection: None, is_up: false, logged_at: None, is_awaited: true };
         let shared = Arc::new(Shared {
             servers,
             password,
@@ -134,14 +136,14 @@ impl Store for Redis {
 impl Shared {
     /// Returns the connection unless Redis is down.
     fn connection(&self) -> Option<Connection> {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         state.connection.clone().filter(|_| state.is_up)
     }
 
     /// Marks Redis as down, and starts to reconnect.
     fn mark_down(self: &Arc<Self>, runtime: &Handle, reason: &str) {
         // Many requests may notice an outage; only the first one starts the task.
-        if std::mem::replace(&mut lock(&self.state).is_up, false) {
+        if std::mem::replace(&mut self.state.lock().is_up, false) {
             self.log_outage(reason);
             let shared = Arc::clone(self);
             runtime.spawn(async {
@@ -153,7 +155,7 @@ impl Shared {
 
     /// Logs an outage, at most once per [`LOG_INTERVAL`].
     fn log_outage(&self, reason: &str) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         if is_due(&mut state.logged_at) {
             state.is_awaited = true;
             tracing::warn!(reason, "Redis is unavailable; requests continue without it");
@@ -162,7 +164,7 @@ impl Shared {
 
     /// Logs a refused command, at most once per [`LOG_INTERVAL`].
     fn log_refusal(&self, what: &str, error: &RedisError) {
-        if is_due(&mut lock(&self.refused)) {
+        if is_due(&mut self.refused.lock()) {
             tracing::warn!(%error, "Redis refuses to {what} a value; requests continue without it");
         }
     }
@@ -172,7 +174,7 @@ impl Shared {
         loop {
             match self.reconnect().await {
                 Ok(connection) => {
-                    let mut state = lock(&self.state);
+                    let mut state = self.state.lock();
                     (state.connection, state.is_up) = (Some(connection), true);
                     if std::mem::take(&mut state.is_awaited) {
                         tracing::info!("Redis is available");
@@ -187,7 +189,7 @@ impl Shared {
 
     /// Checks the last connection, and opens a new one if it does not respond.
     async fn reconnect(&self) -> Result<Connection, String> {
-        let last = lock(&self.state).connection.clone();
+        let last = self.state.lock().connection.clone();
         if let Some(last) = last
             && last.answers().await.is_ok()
         {
@@ -289,8 +291,4 @@ fn is_due(logged_at: &mut Option<Instant>) -> bool {
         *logged_at = Some(Instant::now());
     }
     is_due
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

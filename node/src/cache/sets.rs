@@ -1,10 +1,11 @@
 //! Digests of repository sets for cache keys. Each set is digested only once.
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use aeterna_index::search::{NotInIndex, UnindexedRepository};
 use aeterna_index::{ForgeTexts, RepositoryId, RepositoryInfo};
+use parking_lot::Mutex;
 
 use super::key::{Digest, Digester};
 
@@ -83,21 +84,17 @@ impl<T> SetDigests<T> {
     fn of(&self, set: &Arc<T>, digest: impl FnOnce(&T) -> Digest) -> Digest {
         let is_it = |(known, _): &&(Weak<T>, Digest)| known.as_ptr() == Arc::as_ptr(set);
         // While a `Weak` exists, its address is not reused.
-        if let Some((_, digest)) = self.lock().iter().find(is_it) {
+        if let Some((_, digest)) = self.0.lock().iter().find(is_it) {
             return *digest;
         }
         let digest = digest(set);
-        let mut all = self.lock();
+        let mut all = self.0.lock();
         all.retain(|(known, _)| known.strong_count() > 0);
         if all.len() >= MAX_SETS {
             all.remove(0);
         }
         all.push((Arc::downgrade(set), digest));
         digest
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<(Weak<T>, Digest)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -96,7 +96,9 @@ impl FirstPages {
             first: Some(2 * sent.max(1)),
             ..request.clone()
         };
-        self.manager.search_into(&request, &Remainder::new(output, sent)).map_err(hide_expired_cursor)
+        self.manager
+            .search_into(&request, &Remainder::new(output, sent))
+            .map_err(hide_expired_cursor)
     }
 }
 

@@ -55,7 +55,9 @@ impl Page {
     /// Decodes the page; `None` if it is invalid.
     pub fn read(self, elapsed: Duration) -> Option<DecodedPage> {
         let ending: Ending = serde_json::from_slice(&self.ending).ok()?;
-        let ranked = |found: Vec<StoredResult>| found.into_iter().map(StoredResult::read).collect::<Option<_>>();
+        let ranked = |found: Vec<StoredResult>| {
+            found.into_iter().map(StoredResult::read).collect::<Option<_>>()
+        };
         let found = self.found.into_iter();
         Some(DecodedPage {
             begin: self.begin,

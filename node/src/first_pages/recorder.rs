@@ -2,15 +2,16 @@
 
 use std::collections::HashMap;
 use std::ops::ControlFlow;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::Arc;
 
 use aeterna_index::search::{
     Match, Output, Progress, Ranked, SearchResponse, SkipReason, Skipped, states_of,
 };
 use aeterna_index::{RepositoryId, RepositoryInfo};
+use parking_lot::{Mutex, RwLock};
 
 use super::key::States;
-use super::page::{StoredResult, Page};
+use super::page::{Page, StoredResult};
 use crate::cache::{Computation, MAX_VALUE_BYTES};
 
 /// Passes on the results of a search, and records them.
@@ -56,13 +57,13 @@ impl<'a> Recorder<'a> {
 
     /// Shares the current page unless it is unchanged, and sends the results that were held back.
     fn share(&self, response: &SearchResponse, has_paused: bool) -> ControlFlow<()> {
-        let mut recorded = lock(&self.recorded);
+        let mut recorded = self.recorded.lock();
         let is_newer = std::mem::take(&mut recorded.is_newer);
         let Recorded { page, computation, held, .. } = &mut *recorded;
         if let Some(computation) = computation
             && is_newer
         {
-            let found = self.found.read().unwrap_or_else(PoisonError::into_inner);
+            let found = self.found.read();
             let found = found.values();
             page.found = found.map(|one| (one.tenant.clone(), one.whole().0.as_u128())).collect();
             page.end(response, has_paused);
@@ -77,15 +78,15 @@ impl<'a> Recorder<'a> {
 impl Output for Recorder<'_> {
     fn write(&self, found: Match, into: &mut Vec<u8>) {
         let id = found.repository.id;
-        if !self.found.read().unwrap_or_else(PoisonError::into_inner).contains_key(&id) {
-            let mut known = self.found.write().unwrap_or_else(PoisonError::into_inner);
+        if !self.found.read().contains_key(&id) {
+            let mut known = self.found.write();
             known.insert(id, Arc::clone(&found.repository));
         }
         self.output.write(found, into);
     }
 
     fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let mut recorded = lock(&self.recorded);
+        let mut recorded = self.recorded.lock();
         recorded.add(&ranked, |page| &mut page.ranked);
         recorded.held.extend(ranked);
         if recorded.computation.is_some() {
@@ -97,7 +98,7 @@ impl Output for Recorder<'_> {
     }
 
     fn pinned(&self, cursor: &str, closed: &[u32]) -> bool {
-        let mut recorded = lock(&self.recorded);
+        let mut recorded = self.recorded.lock();
         // A second call means that a damaged segment was set aside, and the search has restarted.
         let is_first = recorded.page.begin.is_empty();
         if !is_first || !closed.is_empty() || states_of(cursor).as_ref() != Some(&self.states) {
@@ -109,11 +110,11 @@ impl Output for Recorder<'_> {
     }
 
     fn in_parts(&self, found: Vec<Ranked>) -> bool {
-        lock(&self.recorded).add(&found, |page| &mut page.in_parts);
+        self.recorded.lock().add(&found, |page| &mut page.in_parts);
         let are_elsewhere = self.output.in_parts(found);
         if !are_elsewhere {
             // The output does not treat them separately, so they are also among the results.
-            lock(&self.recorded).page.in_parts.clear();
+            self.recorded.lock().page.in_parts.clear();
         }
         are_elsewhere
     }
@@ -122,7 +123,7 @@ impl Output for Recorder<'_> {
         self.share(so_far, true)?;
         self.output.pause(so_far)?;
         // Even without further results, the end differs from a pause.
-        lock(&self.recorded).is_newer = true;
+        self.recorded.lock().is_newer = true;
         ControlFlow::Continue(())
     }
 
@@ -165,8 +166,4 @@ fn is_lasting(response: &SearchResponse) -> bool {
         | SkipReason::IndexStale => false,
     };
     !response.pinned.is_empty() && response.skipped.iter().all(is_lasting)
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use aeterna_index::search::{Output, SearchError};
 use tokio::time::timeout;
 
-use super::shards::unserved_warnings;
 use super::part::MessageStream;
 use super::plan::{self, Assignment};
+use super::shards::unserved_warnings;
 use super::{Begin, Failed, GatherError, Gathering, Message, part_request, remote, start_part};
 
 /// Limit of nodes that are asked for the same shards, one after another.
@@ -97,7 +97,8 @@ impl Gathering<'_> {
 
     fn open_stream(&self, assignment: &Assignment) -> MessageStream {
         let _runtime = self.runtime.enter();
-        let request = part_request(self.request, assignment, self.plan.assignments.len(), self.page);
+        let request =
+            part_request(self.request, assignment, self.plan.assignments.len(), self.page);
         if assignment.node == *self.cluster.name() {
             return start_part(
                 (self.cluster, self.access, self.pages),

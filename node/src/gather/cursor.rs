@@ -67,8 +67,11 @@ mod tests {
 
     #[test]
     fn cursors_come_back_and_others_do_not() {
-        let place =
-            NodeCursor { node: "a-1".parse().unwrap(), shards: vec![(3, 9)], cursor: "00ff".to_owned() };
+        let place = NodeCursor {
+            node: "a-1".parse().unwrap(),
+            shards: vec![(3, 9)],
+            cursor: "00ff".to_owned(),
+        };
         let cursor = ClusterCursor {
             request: u64::MAX,
             parts: vec![place],

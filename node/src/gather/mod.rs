@@ -8,10 +8,10 @@
 mod calls;
 mod cursor;
 mod error;
-mod shards;
 mod part;
 mod plan;
 mod remote;
+mod shards;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -28,10 +28,10 @@ use tokio::runtime::Handle;
 use self::calls::Call;
 use self::cursor::{ClusterCursor, NodeCursor};
 pub use self::error::{GatherError, INCOMPLETE};
-use self::shards::{UnservedShard, unserved_warnings};
 pub use self::part::{Running, Wanted, start as start_part};
 use self::plan::{Assignment, Plan, shard_names};
 pub use self::remote::{WITHOUT_ACCESS, encoded};
+use self::shards::{UnservedShard, unserved_warnings};
 use crate::access::Access;
 use crate::api::result::unite_results;
 use crate::cluster::Cluster;
@@ -307,11 +307,14 @@ fn next(
     let mut missing = plan.missing;
     let mut parts = Vec::new();
     // Nodes that were replaced have no shards left.
-    for (assignment, cursor) in plan.assignments.iter().zip(cursors).filter(|(assignment, _)| !assignment.shards.is_empty()) {
+    for (assignment, cursor) in
+        plan.assignments.iter().zip(cursors).filter(|(assignment, _)| !assignment.shards.is_empty())
+    {
         let cursor = cursor.and_then(|(pinned, at)| cursor_at(&pinned, at.window, at.within));
         match cursor {
             Some(cursor) => {
-                let shards = assignment.shards.iter().map(|(shard, epoch)| (*shard, *epoch)).collect();
+                let shards =
+                    assignment.shards.iter().map(|(shard, epoch)| (*shard, *epoch)).collect();
                 parts.push(NodeCursor { node: assignment.node.clone(), shards, cursor });
             }
             // Without a cursor, later pages cannot continue on these shards, and report them as
@@ -322,7 +325,12 @@ fn next(
     ClusterCursor { request: plan.request, parts, missing, repeats, united: plan.united }.encode()
 }
 
-fn part_request(request: &SearchRequest, assignment: &Assignment, nodes: usize, page: usize) -> SearchRequest {
+fn part_request(
+    request: &SearchRequest,
+    assignment: &Assignment,
+    nodes: usize,
+    page: usize,
+) -> SearchRequest {
     SearchRequest {
         cursor: assignment.cursor.clone(),
         share: u32::try_from(nodes).unwrap_or(u32::MAX),

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
@@ -11,11 +11,12 @@ use aeterna_index::search::{
     Cancel, Ending, Match, Output, Progress, Ranked, SearchError, SearchRequest, SearchResponse,
     Skipped, about,
 };
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
-use super::shards::{UnservedShard, LocalShards, searchable_shards};
+use super::shards::{LocalShards, UnservedShard, searchable_shards};
 use super::{Begin, Failed, Message};
 use crate::access::Access;
 use crate::api::result::write_result;
@@ -148,7 +149,9 @@ pub fn start(
             }
             Err(SearchError::Index(error)) => {
                 tracing::error!(%error, "a search failed");
-                Message::Failed(Failed::Broken("its index failed; its log has the cause".to_owned()))
+                Message::Failed(Failed::Broken(
+                    "its index failed; its log has the cause".to_owned(),
+                ))
             }
             Err(error) => Message::Failed(Failed::Refused(error.into())),
         });
@@ -204,7 +207,9 @@ impl Output for PartOutput {
     fn pinned(&self, cursor: &str, closed: &[u32]) -> bool {
         let mut begin = Begin { pinned: cursor.to_owned(), ..self.begin.clone() };
         // These shards moved to another node just before the search.
-        begin.away.extend(closed.iter().map(|shard| UnservedShard { shard: *shard, elsewhere: true }));
+        begin
+            .away
+            .extend(closed.iter().map(|shard| UnservedShard { shard: *shard, elsewhere: true }));
         let is_urgent = !begin.away.is_empty();
         self.hold(Message::Begin(begin));
         if is_urgent {
@@ -221,9 +226,9 @@ impl Output for PartOutput {
 
     fn pause(&self, so_far: &SearchResponse) -> ControlFlow<()> {
         self.end(Message::Paused(Box::new(self.ending(so_far.clone()))));
-        match self.wait(lock(&self.more).recv()) {
+        match self.wait(self.more.lock().recv()) {
             Some(()) => {
-                *lock(&self.started) = Instant::now();
+                *self.started.lock() = Instant::now();
                 self.is_logged.store(false, Ordering::Relaxed);
                 ControlFlow::Continue(())
             }
@@ -233,7 +238,7 @@ impl Output for PartOutput {
     }
 
     fn progress(&self, progress: Progress) {
-        let mut last = lock(&self.progress);
+        let mut last = self.progress.lock();
         if last.elapsed() >= PROGRESS_EVERY {
             *last = Instant::now();
             // Failures are ignored: the receiver may have gone, and if the channel is full, another
@@ -253,7 +258,7 @@ impl PartOutput {
     }
 
     fn hold(&self, part: Message) {
-        lock(&self.held).push(part);
+        self.held.lock().push(part);
     }
 
     /// Waits for the receiver, and gives up the slot if that takes long.
@@ -266,8 +271,11 @@ impl PartOutput {
     }
 
     fn flush(&self) -> ControlFlow<()> {
-        for part in std::mem::take(&mut *lock(&self.held)) {
-            if matches!(part, Message::Ranked(_) | Message::Paused(_) | Message::End(_) | Message::Failed(_)) {
+        for part in std::mem::take(&mut *self.held.lock()) {
+            if matches!(
+                part,
+                Message::Ranked(_) | Message::Paused(_) | Message::End(_) | Message::Failed(_)
+            ) {
                 self.responded.store(true, Ordering::Release);
             }
             if self.wait(self.sender.send(part)).is_err() {
@@ -281,7 +289,7 @@ impl PartOutput {
     fn end(&self, part: Message) {
         // If a paused search is never resumed, its work was logged at the pause.
         if !self.is_logged.swap(true, Ordering::Relaxed) {
-            let elapsed = lock(&self.started).elapsed();
+            let elapsed = self.started.lock().elapsed();
             let (duration_ms, shards) = (elapsed.as_secs_f64() * 1e3, self.shards);
             tracing::info!(target: ACCESS_LOG, duration_ms, shards, "searched a part");
         }
@@ -289,8 +297,4 @@ impl PartOutput {
         // The receiver may have gone.
         let _ = self.flush();
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

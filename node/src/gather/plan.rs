@@ -152,14 +152,21 @@ fn holders_of_all(cluster: &Cluster, shards: &[u32], tried: &[NodeName]) -> Vec<
 /// Returns requests to other nodes for shards that a node failed to search, and the shards that no
 /// other node holds. Pages after the first continue one node's results, so another node must hold
 /// all of its shards.
-pub fn replacements(cluster: &Arc<Cluster>, assignment: &Assignment, shards: &[u32]) -> (Vec<Assignment>, Vec<u32>) {
+pub fn replacements(
+    cluster: &Arc<Cluster>,
+    assignment: &Assignment,
+    shards: &[u32],
+) -> (Vec<Assignment>, Vec<u32>) {
     let tried = assignment.all_tried();
     if assignment.cursor.is_some() {
         let other = holders_of_all(cluster, shards, &tried).into_iter().next();
         return match other {
             Some(Target { name: node, address, .. }) => {
                 let shards = with_epochs(cluster, shards);
-                (vec![Assignment { node, address, shards, tried, ..assignment.clone() }], Vec::new())
+                (
+                    vec![Assignment { node, address, shards, tried, ..assignment.clone() }],
+                    Vec::new(),
+                )
             }
             None => (Vec::new(), shards.to_vec()),
         };
@@ -172,10 +179,11 @@ pub fn replacements(cluster: &Arc<Cluster>, assignment: &Assignment, shards: &[u
             left.push(*shard);
             continue;
         };
-        let place = assignments.iter().position(|other| other.node == target.name).unwrap_or_else(|| {
-            assignments.push(Assignment::of(target, tried.clone()));
-            assignments.len() - 1
-        });
+        let place =
+            assignments.iter().position(|other| other.node == target.name).unwrap_or_else(|| {
+                assignments.push(Assignment::of(target, tried.clone()));
+                assignments.len() - 1
+            });
         assignments[place].shards.insert(*shard, epoch.0);
     }
     (assignments, left)

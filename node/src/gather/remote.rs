@@ -17,9 +17,9 @@ use tonic::{Code, Status};
 use tracing::Instrument;
 use uuid::Uuid;
 
-use super::shards::UnservedShard;
 use super::part::{CancelOnDrop, MessageStream};
 use super::plan::Assignment;
+use super::shards::UnservedShard;
 use super::{Begin, Failed, GatherError, Message};
 use crate::api::json;
 use crate::api::problem::Refusal;
@@ -232,7 +232,8 @@ fn decoded(part: proto::SearchPart, has_signed_in: bool) -> Result<Message, &'st
         }
         search_part::Part::Begin(begin) => {
             let away = begin.away.into_iter();
-            let away = away.map(|away| UnservedShard { shard: away.shard, elsewhere: away.elsewhere });
+            let away =
+                away.map(|away| UnservedShard { shard: away.shard, elsewhere: away.elsewhere });
             let (map_version, pinned) = (begin.map_version, begin.pinned);
             Message::Begin(Begin { map_version, away: away.collect(), pinned })
         }

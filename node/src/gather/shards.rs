@@ -38,13 +38,13 @@ pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Skipped> {
         (SkipReason::ShardRestoring, "shards are being restored", false),
         (SkipReason::ShardUnavailable, "shards have changed hands", true),
     ];
-    let unserved_warnings = kinds.into_iter().filter_map(|(reason, message, elsewhere)| {
+    let warnings = kinds.into_iter().filter_map(|(reason, message, elsewhere)| {
         let of_kind = away.iter().filter(|away| away.elsewhere == elsewhere);
         let items = shard_names(of_kind.map(|away| away.shard));
         let message = format!("{} {message}", items.len());
         (!items.is_empty()).then_some(Skipped { reason, message, items })
     });
-    unserved_warnings.collect()
+    warnings.collect()
 }
 
 /// Returns the shards that this node can search, and the repositories in them that the caller may
@@ -114,7 +114,12 @@ fn outdated(manager: &RepoManager, serving: &[u32], visible: &Visible) -> Option
 ///
 /// Copies are searched regardless of the current owner, as they follow the uploads of every owner.
 /// Their age is known, and their gaps if they are compared with the catalog.
-fn classify(manager: &RepoManager, map: &ShardMap, wanted: &Wanted, are_compared: bool) -> LocalShards {
+fn classify(
+    manager: &RepoManager,
+    map: &ShardMap,
+    wanted: &Wanted,
+    are_compared: bool,
+) -> LocalShards {
     let mut local = LocalShards::default();
     let mut stale = Vec::new();
     for (shard, epoch) in wanted {

@@ -223,7 +223,8 @@ fn nearest<'a>(typed: &str, names: &'a [String]) -> Option<&'a str> {
         let part = strsim::jaro_winkler(&last(&typed), &last(&name));
         strsim::jaro_winkler(&typed, &name).max(part)
     };
-    let scored = names.iter().map(|name| (score(name), name)).filter(|(score, _)| *score >= MIN_SIMILARITY);
+    let scored =
+        names.iter().map(|name| (score(name), name)).filter(|(score, _)| *score >= MIN_SIMILARITY);
     let best = scored.max_by(|a, b| a.0.total_cmp(&b.0).then(b.1.cmp(a.1)));
     best.map(|(_, name)| name.as_str())
 }

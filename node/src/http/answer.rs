@@ -1,9 +1,9 @@
 //! Writes the JSON response of a search while the search runs.
 
 use std::ops::ControlFlow;
-use std::sync::{Mutex, PoisonError};
 
 use aeterna_index::search::{Match, Output, Ranked};
+use parking_lot::Mutex;
 
 use super::body::Writer;
 use crate::api::json;
@@ -33,8 +33,7 @@ impl Answer {
     pub fn end(self, rest: SearchAnswer) {
         debug_assert!(rest.results.is_empty());
         let rest = json(&rest);
-        let ResultWriter { mut writer, results } =
-            self.0.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let ResultWriter { mut writer, results } = self.0.into_inner();
         let from = if results == 0 { 0 } else { START.len() };
         // Errors are ignored, as they only mean that the client has disconnected.
         let _ = writer.write(&rest[from..]).is_continue() && writer.flush().is_continue();
@@ -48,7 +47,7 @@ impl Output for Answer {
 
     fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         let written: Vec<Vec<u8>> = ranked.into_iter().flat_map(|one| one.results).collect();
-        let mut parts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut parts = self.0.lock();
         parts
             .writer
             .expect(written.iter().map(|result| result.len() + 1).sum::<usize>() + END_BYTES);
@@ -68,7 +67,7 @@ pub struct Collected(Mutex<Vec<SearchResult>>);
 
 impl Collected {
     pub fn take(self) -> Vec<SearchResult> {
-        self.0.into_inner().unwrap_or_else(PoisonError::into_inner)
+        self.0.into_inner()
     }
 }
 
@@ -78,7 +77,7 @@ impl Output for Collected {
     }
 
     fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all.extend(read_results(&ranked));
         ControlFlow::Continue(())
     }

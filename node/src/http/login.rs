@@ -2,7 +2,7 @@
 //! browser.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::audit::Digest;
@@ -15,6 +15,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::OnceCell;
@@ -161,14 +162,14 @@ impl Renewals {
     ) -> Result<Credential, Problem> {
         let key = Session::hash(&session.session);
         let credential = {
-            let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut all = self.0.lock();
             all.retain(|_, renewal| renewal.begun.elapsed() < REMEMBERED);
             let begin = || Renewal { begun: Instant::now(), credential: Arc::default() };
             Arc::clone(&all.entry(key).or_insert_with(begin).credential)
         };
         let renewed = credential.get_or_try_init(renew).await.cloned();
         if renewed.is_err() {
-            self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
+            self.0.lock().remove(&key);
         }
         renewed
     }

@@ -5,7 +5,7 @@
 //! the second best, and so on. When a kind has no more results, the others fill its positions.
 
 use std::ops::ControlFlow;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
@@ -16,6 +16,7 @@ use aeterna_index::search::{
 };
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -59,7 +60,7 @@ impl Output for Buffer<'_> {
     }
 
     fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        self.ranked.lock().unwrap_or_else(PoisonError::into_inner).extend(ranked);
+        self.ranked.lock().extend(ranked);
         ControlFlow::Continue(())
     }
 }
@@ -101,7 +102,8 @@ pub fn search(
         None => None,
     };
     let turn = before.as_ref().map_or(0, |before| before.turn);
-    let nexts = before.as_ref().map_or(vec![Position::First; queries.len()], |one| one.kinds.clone());
+    let nexts =
+        before.as_ref().map_or(vec![Position::First; queries.len()], |one| one.kinds.clone());
     let kind = |((about, query), next)| KindSearch { about, query, next, found: Vec::new() };
     let mut kinds: Vec<KindSearch> = queries.into_iter().zip(nexts).map(kind).collect();
     let (mut endings, mut counted) = (Vec::new(), Vec::new());
@@ -175,7 +177,7 @@ impl KindSearch {
         request.limits.documents = number.max(1);
         let buffer = Buffer { output, ranked: Mutex::default() };
         let response = of_one_kind(state, caller, &request, &buffer)?;
-        let found = buffer.ranked.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let found = buffer.ranked.into_inner();
         if number == 0 {
             if found.is_empty() {
                 self.next = Position::End;

@@ -11,7 +11,7 @@ mod scan;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
@@ -23,6 +23,7 @@ use axum::http::StatusCode;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::IntoParams;
@@ -248,7 +249,7 @@ impl Sent {
 
 impl Events {
     fn end(&self, response: &SearchResponse) -> ControlFlow<()> {
-        let sent = self.sent.lock().unwrap_or_else(PoisonError::into_inner);
+        let sent = self.sent.lock();
         let skipped = left_out(response, sent.matches);
         let filters = sent.filters(!skipped.is_empty());
         if !filters.is_empty() {
@@ -274,7 +275,7 @@ impl Output for Events {
     }
 
     fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let mut sent = self.sent.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sent = self.sent.lock();
         let found: Vec<Found> =
             read_results(&ranked).filter_map(|result| sent.add(result, self.in_chunks)).collect();
         if found.is_empty() {

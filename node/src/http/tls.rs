@@ -3,9 +3,10 @@
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use parking_lot::RwLock;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -32,10 +33,7 @@ pub enum TlsError {
     #[error("set both `http.tls_certificate` and `http.tls_key`, or neither")]
     OneFile,
     #[error("cannot read {path}: {source}")]
-    File {
-        path: PathBuf,
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
     #[error("{0} has no valid PEM certificate")]
     NoCertificate(PathBuf),
     /// The parser's error is left out, as it may quote the key.
@@ -43,11 +41,7 @@ pub enum TlsError {
     NoKey(PathBuf),
     /// The certificate and the key do not work together.
     #[error("cannot use {certificate} with {key}: {source}")]
-    Pair {
-        certificate: PathBuf,
-        key: PathBuf,
-        source: rustls::Error,
-    },
+    Pair { certificate: PathBuf, key: PathBuf, source: rustls::Error },
 }
 
 pub struct Tls {
@@ -129,7 +123,7 @@ impl Tls {
         if now != loaded {
             let renewed = Arc::new(self.files.load(&self.provider)?);
             certificates::note(Purpose::Http, renewed.cert.first(), &self.provider);
-            *self.current.0.write().unwrap_or_else(PoisonError::into_inner) = renewed;
+            *self.current.0.write() = renewed;
             tracing::info!(path = %self.files.certificate.display(), "loaded the new certificate");
         }
         Ok(now)
@@ -142,7 +136,7 @@ struct Current(RwLock<Arc<CertifiedKey>>);
 
 impl ResolvesServerCert for Current {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner)))
+        Some(Arc::clone(&self.0.read()))
     }
 }
 

@@ -101,7 +101,11 @@ async fn run(by: &Requester, body: &[u8]) -> Result<ZoektReply, Problem> {
     answer(by, query, asked.opts).await
 }
 
-async fn answer(by: &Requester, query: Query, options: ZoektOptions) -> Result<ZoektReply, Problem> {
+async fn answer(
+    by: &Requester,
+    query: Query,
+    options: ZoektOptions,
+) -> Result<ZoektReply, Problem> {
     let Requester { state, caller, api } = by;
     let (request, missing) = plan(by, query, &options).await?;
     let (mut response, results) = collected(state, caller, request).await?;

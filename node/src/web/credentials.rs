@@ -83,9 +83,7 @@ pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response
 #[serde(tag = "do", rename_all = "lowercase")]
 pub enum Change {
     Test,
-    Replace {
-        secret: Secret,
-    },
+    Replace { secret: Secret },
     Remove,
 }
 

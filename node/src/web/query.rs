@@ -47,8 +47,7 @@ impl Narrowed {
     /// Returns the query with one more filter.
     pub fn with(&self, filter: &str) -> String {
         let simple = format!("{} {filter}", self.query);
-        let grouped =
-            || parsed(&simple).and_then(|query| rewrite(&query, AlertCode::UngroupedOr));
+        let grouped = || parsed(&simple).and_then(|query| rewrite(&query, AlertCode::UngroupedOr));
         let grouped = if self.is_or { grouped() } else { None };
         grouped.unwrap_or(simple).trim().to_owned()
     }

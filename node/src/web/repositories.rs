@@ -119,7 +119,8 @@ pub async fn list(
     let found: RepositoryList = visitor.get(&asked).await?;
     let list = format!("/repositories{filter}");
     let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
-    let repositories: Vec<RepositoryView> = found.repositories.into_iter().map(RepositoryView::new).collect();
+    let repositories: Vec<RepositoryView> =
+        found.repositories.into_iter().map(RepositoryView::new).collect();
     let is_live = repositories.iter().any(RepositoryView::is_busy);
     let frame = visitor.frame("Repositories").at("/repositories").live(is_live);
     let may_add = visitor.may(Action::AddRepository);

@@ -152,7 +152,9 @@ pub async fn search(
     let title = format!("{} · Search", search.q.chars().take(80).collect::<String>());
     let frame = Frame { query: search.q.clone(), is_search: true, ..visitor.frame(&title) };
     let page = render(&frame, &results)?;
-    let Some((before, after)) = page.split_once(FACETS_PLACEHOLDER).filter(|_| results.has_facets()) else {
+    let Some((before, after)) =
+        page.split_once(FACETS_PLACEHOLDER).filter(|_| results.has_facets())
+    else {
         return Ok((status, html(page)).into_response());
     };
     let [before, after] = [before, after].map(|part| Bytes::from(part.to_owned()));

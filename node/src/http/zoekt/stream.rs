@@ -2,13 +2,14 @@
 
 use std::mem;
 use std::ops::ControlFlow;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_index::search::{Match, Output, Ranked};
 use aeterna_proto::Message;
 use aeterna_proto::zoekt::{FileMatch, Progress, SearchResponse, Stats, StreamSearchResponse};
 use futures_util::{Stream, StreamExt};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::Handle;
 use tonic::Status;
 
@@ -75,7 +76,7 @@ struct Sent {
 
 impl Files {
     fn sent(&self) -> MutexGuard<'_, Sent> {
-        self.sent.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sent.lock()
     }
 
     fn send_message(&self, response: SearchResponse) -> ControlFlow<()> {
