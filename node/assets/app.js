@@ -60,8 +60,8 @@ const fetchResults = latest();
 const fetchFacets = latest();
 const pageOf = (query) => (query.trim() ? `${home}search?q=${encodeURIComponent(query)}` : home);
 
-const showFacets = after(400, (query) => quietly((async () => {
-  const facets = await fetchFacets(`${home}search?part=facets&q=${encodeURIComponent(query)}`);
+const showFacets = after(400, (query, counted) => quietly((async () => {
+  const facets = await fetchFacets(`${home}search?part=facets&q=${encodeURIComponent(counted)}`);
   const place = $('#facets');
   if (place && box.value === query) place.innerHTML = facets;
   showAll();
@@ -78,7 +78,9 @@ async function showResults(query) {
   $('#main').innerHTML = results;
   $('#said').textContent = $('#total')?.textContent ?? $('#main h1')?.textContent ?? '';
   document.title = query.trim() ? `${query} · Search · Aeterna` : 'Search · Aeterna';
-  if ($('.group')) showFacets(query);
+  // The results may be those of the words as one phrase.
+  const counted = $('#facets')?.dataset.query;
+  if (counted) showFacets(query, counted);
 }
 
 const typed = atMostEvery(60, () => {

@@ -42,6 +42,7 @@ pub static PAGES: &[Page] = pages![
     "observability"
     "packages"
     "query-compatibility"
+    "questions"
     "recovery"
     "repositories"
     "web"

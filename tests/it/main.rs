@@ -35,6 +35,7 @@ mod odd_names;
 mod one_server;
 mod parts;
 mod policies;
+mod questions;
 mod redis;
 mod released;
 mod replaced_secrets;

@@ -9,6 +9,7 @@ mod decoded;
 pub mod history;
 pub mod links;
 pub mod problem;
+pub mod question;
 pub mod repos;
 pub mod requests;
 pub mod result;

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::access::BrokenAudit;
-use super::search::{Skipped, Span};
+use super::search::{SearchResult, Skipped, Span};
 
 /// Media type of a problem document.
 pub const PROBLEM_TYPE: &str = "application/problem+json";
@@ -39,6 +39,9 @@ pub struct ProblemBody {
     /// What a search with `requireComplete` would have left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<Skipped>,
+    /// The best files for a question that is no valid exact query.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub related: Vec<SearchResult>,
     /// The inconsistency that the verification of an audit log found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub broken_audit: Option<BrokenAudit>,

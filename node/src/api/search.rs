@@ -4,6 +4,8 @@ use aeterna_index::search as engine;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::question::SearchMode;
+
 /// A search.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -16,7 +18,7 @@ pub struct SearchParameters {
     #[param(minimum = 1)]
     #[schema(minimum = 1)]
     pub page_size: Option<i64>,
-    /// `nextCursor` of the page before.
+    /// `nextCursor` of the previous page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cursor: Option<String>,
     /// Lines of context above and below a match; default 0.
@@ -27,7 +29,7 @@ pub struct SearchParameters {
     /// Count the matching documents by language, repository, author and month of the last change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub facets: Option<bool>,
-    /// Tell how the answer was found.
+    /// Explain how the answer was found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explain: Option<bool>,
     /// Answer 503 rather than leave out anything that may match.
@@ -36,6 +38,11 @@ pub struct SearchParameters {
     /// Return content; default true. Without it, counts and paths alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chunks: Option<bool>,
+    /// `auto` (the default) adds `related` if plain words match few files, `exact` never does, and
+    /// `question` returns only `related`. `patterntype:question` in the query wins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[param(inline)]
+    pub mode: Option<SearchMode>,
 }
 
 /// The answer of a search.
@@ -44,6 +51,10 @@ pub struct SearchParameters {
 pub struct SearchAnswer {
     /// Results, best first.
     pub results: Vec<SearchResult>,
+    /// The best files for the query as a question, best first, each with a passage as its chunks.
+    /// They are not matches, and not among `results`. Missing if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub related: Vec<SearchResult>,
     /// Counts and time.
     pub stats: Stats,
     /// Whether everything that may match was looked at or is on a later page. A repository that was never indexed
@@ -61,7 +72,7 @@ pub struct SearchAnswer {
     pub explain: Option<Explain>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
-    /// What another query finds that is most likely meant, where this one finds nothing as it is typed.
+    /// Results of a corrected query, if the query as typed finds nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub corrected: Option<Box<Corrected>>,
 }
@@ -104,7 +115,7 @@ pub enum ResultType {
     Org,
 }
 
-/// What a forge tells of an issue, a pull request, a page of a wiki, a user or an organisation.
+/// The forge's metadata of an issue, a pull request, a page of a wiki, a user or an organisation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ForgePage {
@@ -116,8 +127,8 @@ pub struct ForgePage {
     /// `open`, `draft`, `closed` or `merged`, for `issue` and `pr`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<String>,
-    /// Login name of who made it, empty where that user is gone; for `wiki`, the name of who changed it last; for `user`
-    /// and `org`, the login name itself.
+    /// Login name of the author, empty for a deleted user; for `wiki`, the name of the last editor;
+    /// for `user` and `org`, the login name itself.
     pub author: String,
     /// Names of its labels.
     pub labels: Vec<String>,
@@ -179,7 +190,7 @@ pub struct SearchResult {
     /// Its description on its forge, for `repository`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
-    /// What orders results, highest first.
+    /// The score that orders results, highest first.
     pub score: f32,
 }
 
@@ -287,7 +298,7 @@ pub enum Relation {
 /// Shards of a search.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Shards {
-    /// All that hold what the caller may see.
+    /// Number of shards that may hold repositories of the caller.
     pub total: u64,
     /// Those that answered.
     pub answered: u64,
@@ -303,7 +314,7 @@ pub struct Skipped {
     pub reason: String,
     /// Why, for a person.
     pub message: String,
-    /// What: names, at most a handful.
+    /// Names of the affected items; at most ten.
     pub items: Vec<String>,
 }
 
@@ -329,7 +340,7 @@ pub struct Facets {
     pub language: Vec<FacetValue>,
     /// By repository.
     pub repository: Vec<FacetValue>,
-    /// By who changed them last, `Name <address>`, as far as that is known.
+    /// By the author of the last change, `Name <address>`, if it is known.
     pub author: Vec<FacetValue>,
     /// By the month in which they were changed last, such as `2026-11`, newest first, as far as that
     /// is known.
@@ -386,8 +397,8 @@ pub struct Step {
 }
 
 impl SearchAnswer {
-    /// The engine's answer for the wire, without its results: [`write_result`] writes those.
-    /// `shards` is how many there are.
+    /// Converts the engine's response, without the results, which [`write_result`] writes. `shards`
+    /// is the total number of shards.
     ///
     /// [`write_result`]: super::result::write_result
     pub fn new(response: engine::SearchResponse, shards: u64) -> Self {
@@ -402,6 +413,7 @@ impl SearchAnswer {
             .collect();
         Self {
             results: Vec::new(),
+            related: Vec::new(),
             stats: Stats {
                 match_count: response.counts.matches.into(),
                 line_count: response.counts.lines.into(),
@@ -420,7 +432,7 @@ impl SearchAnswer {
     }
 }
 
-/// Shards that an entry of `skipped` says could not be read at all.
+/// Counts the shards that `skipped` reports as unreadable.
 fn failed_shards(skipped: &[engine::Skipped]) -> u64 {
     use engine::SkipReason::{
         FileNotIndexed, IndexStale, MatchLimit, RepositoryNotIndexed, RevisionNotIndexed,
@@ -456,11 +468,10 @@ impl From<engine::Count> for Count {
     }
 }
 
-/// Names listed of what was skipped.
+/// Maximum number of items in an entry of `skipped`.
 const LISTED_ITEMS: usize = 10;
 
 impl Skipped {
-    /// With a handful of names.
     pub fn shortened(skipped: engine::Skipped) -> Self {
         let mut shortened = Self::from(skipped);
         shortened.items.truncate(LISTED_ITEMS);

@@ -80,6 +80,18 @@ impl Listing {
         found.each(|result: SearchResult| self.add(&result))
     }
 
+    /// Prints related results, whose passages are never shortened.
+    pub fn passages(&mut self, related: &[SearchResult]) -> Result<(), CommandError> {
+        self.printer.show_whole_files();
+        related.iter().try_for_each(|result| self.add(result))
+    }
+
+    /// Ends the output without notes.
+    pub fn finish(self) -> Result<(), CommandError> {
+        self.printer.finish()?;
+        Ok(())
+    }
+
     fn add(&mut self, result: &SearchResult) -> Result<(), CommandError> {
         self.kind.get_or_insert(result.kind);
         if self.form == Form::Vimgrep {

@@ -11,6 +11,7 @@ use clap::{Arg, Command, CommandFactory};
 
 use super::args::Cli;
 use super::grep_args::HEADING;
+use super::search_args::QUESTIONS;
 
 /// The arguments of the program, with the words of a search's query behind `--`.
 ///
@@ -92,7 +93,12 @@ fn kind(text: &str, after_word: bool, search: &mut Command) -> Result<Kind, clap
     if !rest.chars().all(|c| c.is_alphanumeric() || matches!(c, '-' | '_')) {
         return Ok(Kind::Word);
     }
-    let is_it = |flag: &Arg| flag.get_long() == Some(rest) && !is_of_ripgrep(flag);
+    // `-type` and `-exact` exclude these words, although flags have the same names.
+    let is_it = |flag: &Arg| {
+        flag.get_long() == Some(rest)
+            && !is_of_ripgrep(flag)
+            && flag.get_help_heading() != Some(QUESTIONS)
+    };
     if search.get_arguments().any(is_it) {
         let message = format!(
             "`-{rest}` has one dash: write `--{rest}` for the flag, or `NOT {rest}` to exclude the word"
@@ -159,6 +165,7 @@ mod tests {
             ("x -(a OR b) - y", "x -(a OR b) - y"),
             ("x -- --json -lang:go", "x \"--json\" -lang:go"),
             ("x -low -test -type -i", "x -low -test -type"),
+            ("x -exact -question", "x -exact -question"),
             ("-iw x -- -needle", "x \"-needle\""),
         ] {
             assert_eq!(search(line).unwrap().query.join(" "), query, "{line}");

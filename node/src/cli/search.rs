@@ -1,12 +1,15 @@
 //! `aeterna search`.
 
-use std::io::{self, BufWriter, Write};
+mod related;
+
+use std::io::{self, BufWriter, IsTerminal, Write};
 
 use aeterna_index::TicketKind;
 use aeterna_index::query::tree::Count;
 use aeterna_index::query::{About, ParseOptions, Together, parse as parse_query};
-use aeterna_index::search::{self as engine, SkipReason};
+use aeterna_index::search::{self as engine, Intent, SkipReason};
 use serde_json::Value;
+use tempfile::SpooledTempFile;
 
 use super::client::{Client, ClientError};
 use super::found::Found;
@@ -17,21 +20,32 @@ use super::search_args::SearchArgs;
 use super::terminal::printable;
 use super::{CommandError, Exit};
 use crate::api::json as api_json;
+use crate::api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
 use crate::api::search::{SearchAnswer, SearchParameters, Skipped};
 use crate::http::search::AnyLanguage;
 
 /// Searches and prints.
 pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
-    let (query, limit) = limited(args.grep.query(&args.query), args.limit);
+    let mut words = args.query.clone();
+    if args.question {
+        words.insert(0, QUESTION_PREFIX.trim_end().to_owned());
+    }
+    let (query, limit) = limited(args.grep.query(&words), args.limit);
     let client = Client::new(&args.server.server)?;
-    let search = Search { args, client: &client, limit };
-    let outcome = if args.json { search.json(&query).await } else { search.text(&query).await };
-    outcome.map_err(|error| match error {
-        CommandError::Client(ClientError::Problem(problem)) => {
-            CommandError::Search { problem, query }
+    let is_question = engine::intent(&query) == Intent::Question;
+    let search = Search { args, client: &client, limit, is_question };
+    let outcome = match (args.json, is_question) {
+        (true, _) => search.json(&query).await,
+        (false, true) => search.question(&query).await,
+        (false, false) => search.text(&query).await,
+    };
+    match outcome {
+        Err(CommandError::Client(ClientError::Problem(problem))) => {
+            search.related(&problem.related, false)?;
+            Err(CommandError::Search { problem, query })
         }
         other => other,
-    })
+    }
 }
 
 /// The query and the limit with the smaller of `--limit` and the query's own `count:`. The server takes
@@ -64,31 +78,56 @@ fn wants_all(query: &str, limit: Option<u64>) -> bool {
     limit.is_none() && parsed.is_ok_and(|parsed| parsed.options.count == Some(Count::All))
 }
 
-/// What stands before the results of an answer.
+fn has_count(query: &str) -> bool {
+    let parsed = parse_query(query, &ParseOptions::new(&AnyLanguage));
+    parsed.is_ok_and(|parsed| parsed.options.count.is_some())
+}
+
+/// The start of every serialised answer.
 const START: &[u8] = b"{\"results\":[";
 
 struct Search<'a> {
     args: &'a SearchArgs,
     client: &'a Client,
     limit: Option<u64>,
+    is_question: bool,
 }
 
 impl Search<'_> {
-    /// Asks for a page.
+    /// Returns whether related results follow the matches: only where a person reads whole lines.
+    fn shows_related(&self) -> bool {
+        let args = self.args;
+        let has_other_form = args.json
+            || args.files_with_matches
+            || args.count
+            || args.vimgrep
+            || args.facets
+            || args.explain
+            || args.grep.only_matching;
+        !args.exact && !has_other_form && io::stdout().is_terminal()
+    }
+
+    /// Requests a page.
     async fn ask(
         &self,
         query: &str,
         page_size: Option<u64>,
         cursor: Option<String>,
     ) -> Result<Found, CommandError> {
-        let body = parameters(self.args, query, page_size, cursor);
-        Found::read(self.client.post_for_file(&["api", "v1", "search"], &body).await?)
+        let mut body = parameters(self.args, query, page_size, cursor);
+        // Save the server a search for related results that would not be printed.
+        let wants_related = self.shows_related() || self.args.json && !self.args.exact;
+        if !wants_related && engine::intent(query) == Intent::Either {
+            body.mode = Some(SearchMode::Exact);
+        }
+        Found::read(post(self.client, body).await?)
     }
 
     /// Prints the answer as it is; with `count:all`, the results of all pages in one.
     async fn json(&self, query: &str) -> Result<Exit, CommandError> {
         let mut found = self.ask(query, self.limit, self.args.cursor.clone()).await?;
-        let (has_results, is_cut) = (found.results > 0, is_cut_short(&found.rest));
+        let has_results = found.results > 0 || self.is_question && !found.rest.related.is_empty();
+        let is_cut = is_cut_short(&found.rest);
         let mut out = BufWriter::new(io::stdout().lock());
         if found.rest.next_cursor.is_none() || !wants_all(query, self.limit) {
             found.write_to(&mut out)?;
@@ -108,9 +147,10 @@ impl Search<'_> {
                 Ok(())
             })?;
             rest.complete &= found.rest.complete;
-            let next = found.rest.next_cursor.take().filter(|_| found.results > 0);
-            let Some(next) = next else { break };
+            let is_empty = found.results == 0 && found.rest.related.is_empty();
+            let Some(next) = found.rest.next_cursor.take().filter(|_| !is_empty) else { break };
             found = self.ask(query, self.limit, Some(next)).await?;
+            rest.related.extend_from_slice(&found.rest.related);
         }
         rest.next_cursor = None;
         out.write_all(&api_json(&rest)[START.len()..])?;
@@ -120,25 +160,27 @@ impl Search<'_> {
     }
 
     async fn text(&self, typed: &str) -> Result<Exit, CommandError> {
-        let Self { args, client, limit } = *self;
+        let Self { args, client, limit, .. } = *self;
         let is_about = args.facets || args.explain;
         let mut listing = Listing::new(args, limit);
         let mut cursor = args.cursor.clone();
         let wants_all = wants_all(typed, limit);
-        // A script gets every line with one of the words, as always.
+        // A script gets every line with one of the words.
         let is_read = listing.is_for_people() && cursor.is_none() && !is_about;
         let (mut query, apart) = match is_read {
             true => self.together(typed).await?,
             false => (typed.to_owned(), None),
         };
-        let (mut is_first, mut is_cut) = (true, false);
+        let (mut is_first, mut is_cut, mut related) = (true, false, Vec::new());
         loop {
             let mut found = self.ask(&query, listing.left(), cursor.take()).await?;
             is_cut |= is_cut_short(&found.rest);
             if std::mem::take(&mut is_first) {
                 notices(&found.rest);
+                related = std::mem::take(&mut found.rest.related);
                 let corrected = found.rest.corrected.take().filter(|_| !args.explain);
                 if let Some(corrected) = corrected {
+                    remove_repeated(&mut related, &corrected.results);
                     query = corrected.query;
                     let shown = printable(query.as_bytes());
                     eprintln!("nothing has this as it is typed; these are the results of: {shown}");
@@ -167,6 +209,7 @@ impl Search<'_> {
                     );
                 }
             }
+            self.related(&related, shown > 0)?;
             if is_read && args.cursor.is_none() {
                 others(client, typed).await;
             }
@@ -174,7 +217,8 @@ impl Search<'_> {
         }
     }
 
-    /// The query that takes words in a row as one text, and the one that does not, if that text is anywhere.
+    /// If the words occur as one phrase, returns the query for the phrase and the one for the words
+    /// apart. Otherwise returns the query unchanged.
     async fn together(&self, query: &str) -> Result<(String, Option<String>), CommandError> {
         if let Some(Together { phrase, apart }) = engine::together(query)
             && self.ask(&phrase, Some(1), None).await?.results > 0
@@ -185,7 +229,21 @@ impl Search<'_> {
     }
 }
 
-/// The exit status; an answer that lacks a part may lack what was looked for.
+/// Posts a search. A server of an earlier release refuses `mode`, and is exact without it.
+async fn post(client: &Client, mut body: SearchParameters) -> Result<SpooledTempFile, ClientError> {
+    const PATH: [&str; 3] = ["api", "v1", "search"];
+    match client.post_for_file(&PATH, &body).await {
+        Err(ClientError::Problem(problem))
+            if body.mode.is_some() && problem.detail.contains("unknown field `mode`") =>
+        {
+            body.mode = None;
+            client.post_for_file(&PATH, &body).await
+        }
+        answer => answer,
+    }
+}
+
+/// Returns the exit status. An empty answer is an error if the search was cut short.
 fn ended(has_results: bool, is_cut_short: bool) -> Exit {
     if !has_results && is_cut_short {
         eprintln!("aeterna: nothing was found in the part that was searched");
@@ -225,10 +283,11 @@ fn parameters(
         explain: args.explain.then_some(true),
         require_complete: args.require_complete.then_some(true),
         chunks: (args.files_with_matches || args.count || about).then_some(false),
+        mode: None,
     }
 }
 
-/// Prints what was asked about the search instead of its results.
+/// Prints the facets or the explanation instead of the results.
 fn about(
     args: &SearchArgs,
     answer: &SearchAnswer,
@@ -245,7 +304,7 @@ fn about(
     Ok(ended(has_results, is_cut_short(answer)))
 }
 
-/// What a reader of the results has to know: on standard error, so that a pipe stays clean.
+/// Prints alerts and gaps to standard error, so that a pipe stays clean.
 fn notices(answer: &SearchAnswer) {
     for (index, alert) in answer.alerts.iter().enumerate() {
         eprintln!("note: {}", printable(alert.message.as_bytes()));

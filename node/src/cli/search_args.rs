@@ -5,6 +5,9 @@ use clap::Args;
 use super::args::{ColorChoice, ServerArgs};
 use super::grep_args::GrepArgs;
 
+/// Heading of the flags for questions in the help.
+pub const QUESTIONS: &str = "Questions";
+
 /// `aeterna search`.
 #[derive(Debug, Args)]
 #[command(
@@ -15,6 +18,7 @@ Examples:
   aeterna search 'fn main lang:rust'
   aeterna search 'sym:parse path:src/**'
   aeterna search '/TODO\\(\\w+\\)/ -is:vendored' --limit 200
+  aeterna search --question 'how does the timer wheel track sleep deadlines'
   aeterna search main -lang:rust -file:vendor
   aeterna search --json 'repo:owner/name foo' | jq '.stats'"
 )]
@@ -60,6 +64,14 @@ pub struct SearchArgs {
     /// When to use colours.
     #[arg(long, value_name = "WHEN", default_value = "auto")]
     pub color: ColorChoice,
+    /// Take the query as a question in plain English, and print the best files with their passages, also in a pipe.
+    #[arg(long, help_heading = QUESTIONS, conflicts_with_all = [
+        "exact", "count", "only_matching", "fixed_strings", "word_regexp", "regexp",
+    ])]
+    pub question: bool,
+    /// Print only matches. Without this, a terminal also gets the files with most of the words if few files match.
+    #[arg(long, help_heading = QUESTIONS)]
+    pub exact: bool,
     /// Options that ripgrep has.
     #[command(flatten)]
     pub grep: GrepArgs,

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aeterna_index::IndexError;
-use aeterna_index::search::{Output, SearchError, SearchRequest, SearchResponse};
+use aeterna_index::search::{Intent, Output, SearchError, SearchRequest, SearchResponse, intent};
 use aeterna_repo::RepoManager;
 
 use self::key::key_of;
@@ -48,13 +48,13 @@ impl FirstPages {
         // Live results cannot be cached, as the recorder holds them back until the page is
         // complete.
         let key = (self.cache.is_on() && !output.is_live()).then(key).flatten();
-        let Some((key, states)) = key else { return self.manager.search_into(request, output) };
+        let Some((key, states)) = key else { return self.search_index(request, output) };
         let is_wanted = || !request.cancel.is_cancelled();
         match self.cache.look_up::<Page>(key, started + request.limits.deadline, &is_wanted) {
             Lookup::Found(page) => self.answer(page, request, output, started),
             Lookup::Missing(computation) => {
                 let recorder = Recorder::new(output, computation, states);
-                let response = self.manager.search_into(request, &recorder)?;
+                let response = self.search_index(request, &recorder)?;
                 match recorder.end(&response) {
                     ControlFlow::Continue(()) => Ok(response),
                     ControlFlow::Break(()) => Err(cancel(request)),
@@ -73,7 +73,7 @@ impl FirstPages {
     ) -> Result<SearchResponse, SearchError> {
         let Some(answer) = page.read(started.elapsed()) else {
             tracing::error!("a cached page cannot be read");
-            return self.manager.search_into(request, output);
+            return self.search_index(request, output);
         };
         let (sent, pinned) = (answer.ranked.len(), answer.response.pinned.clone());
         output.pinned(&answer.begin, &[]);
@@ -84,8 +84,10 @@ impl FirstPages {
             return Err(cancel(request));
         }
         if !answer.has_paused || output.pause(&answer.response).is_break() {
-            for (tenant, repository) in answer.found {
-                self.manager.count_found(&tenant, repository);
+            if !is_question(request) {
+                for (tenant, repository) in answer.found {
+                    self.manager.count_found(&tenant, repository);
+                }
             }
             return Ok(answer.response);
         }
@@ -96,10 +98,26 @@ impl FirstPages {
             first: Some(2 * sent.max(1)),
             ..request.clone()
         };
-        self.manager
-            .search_into(&request, &Remainder::new(output, sent))
-            .map_err(hide_expired_cursor)
+        self.search_index(&request, &Remainder::new(output, sent)).map_err(hide_expired_cursor)
     }
+
+    fn search_index(
+        &self,
+        request: &SearchRequest,
+        output: &dyn Output,
+    ) -> Result<SearchResponse, SearchError> {
+        match is_question(request) {
+            true => self.manager.index().search_into(request, output),
+            false => self.manager.search_into(request, output),
+        }
+    }
+}
+
+/// Questions are not counted as usage of repositories here. The node that answers the client does
+/// that, as only it knows which repositories the exact search before the question has counted.
+fn is_question(request: &SearchRequest) -> bool {
+    // The check for a colon saves parsing most queries again.
+    request.query.contains(':') && intent(&request.query) == Intent::Question
 }
 
 /// Cancels a search that has lost its reader.

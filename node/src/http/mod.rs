@@ -38,6 +38,7 @@ mod overflow;
 mod parts;
 mod policies;
 pub mod problem;
+pub mod related;
 pub mod repos;
 pub mod requests;
 mod restricted;

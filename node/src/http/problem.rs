@@ -129,6 +129,10 @@ impl Problem {
         &self.body
     }
 
+    pub fn body_mut(&mut self) -> &mut ProblemBody {
+        &mut self.body
+    }
+
     pub fn detail(&self) -> &str {
         &self.body.detail
     }

@@ -17,13 +17,12 @@ use tokio::time::timeout;
 
 use super::AppState;
 use super::access::Authorized;
-use super::advice::advise;
 use super::answer::Answer;
 use super::body::{self, Writer};
 use super::extract::{JsonBody, Parameters};
-use super::mixed;
 use super::problem::Problem;
 use super::restricted::{Restricted, finds_everything, restrict};
+use super::{mixed, related};
 use crate::api::problem::ProblemBody;
 use crate::api::search::{SearchAnswer, SearchParameters};
 use crate::config::Config;
@@ -74,13 +73,12 @@ async fn answer(
     caller: Arc<Caller>,
     parameters: SearchParameters,
 ) -> Result<Response, Problem> {
+    let mode = parameters.mode.unwrap_or_default();
     let request = request_of(state, &caller, parameters)?;
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let search = start(state, caller, request, move |state, caller, request| {
         let answer = Answer::new(Writer::new(sender.with_slot(&state.searches)));
-        let response = search(state, caller, request, &answer)?;
-        let mut rest = SearchAnswer::new(response, u64::from(state.manager.index().count()));
-        advise(state, caller, request, &mut rest);
+        let rest = related::answer(state, caller, request, mode, &answer)?;
         answer.end(rest);
         Ok(())
     })?;

@@ -15,11 +15,11 @@ use serde_json::json;
 
 use super::AppState;
 use super::access::Authorized;
-use super::advice::advise;
 use super::body::{self, Sender};
 use super::extract::Parameters;
 use super::problem::Problem;
-use super::search::{request_of, search, start};
+use super::related;
+use super::search::{request_of, start};
 use crate::api::json as written;
 use crate::api::problem::ProblemBody;
 use crate::api::result::write_result;
@@ -31,9 +31,9 @@ const BATCH: usize = 50;
 const BATCH_BYTES: usize = 128 << 10;
 
 /// Searches, and answers as server-sent events while it searches: `progress`
-/// (`{"verified","candidates"}`), `matches` (a list of results), `facets`, `alert` (one each), and
-/// `done` always last, with what `/search` has beside its results. A stream that ends without `done`
-/// was broken off.
+/// (`{"verified","candidates"}`), `matches` (a list of results), `related` (a list of related
+/// results), `facets`, `alert` (one each), and always last `done`, with the other fields of
+/// `/search`. A stream that ends without `done` was aborted.
 #[utoipa::path(get, path = "/api/v1/search/stream", tag = "search", params(SearchParameters), responses(
     (status = 200, description = "Server-sent events", body = String, content_type = "text/event-stream"),
     (status = 400, description = "A parameter is wrong", body = ProblemBody, content_type = "application/problem+json"),
@@ -46,15 +46,14 @@ pub async fn stream(
     Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<SearchParameters>,
 ) -> Result<Sse<impl Stream<Item = Result<Event, io::Error>>>, Problem> {
+    let mode = parameters.mode.unwrap_or_default();
     let request = request_of(&state, &caller, parameters)?;
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     // If the response must be complete, it may still be refused, so progress must not start it.
     let sender = sender.with_slot(&state.searches);
     let events = Events { sender, begun: AtomicBool::new(!request.require_complete) };
     let search = start(&state, caller, request, move |state, caller, request| {
-        let response = search(state, caller, request, &events)?;
-        let mut rest = SearchAnswer::new(response, u64::from(state.manager.index().count()));
-        advise(state, caller, request, &mut rest);
+        let rest = related::answer(state, caller, request, mode, &events)?;
         // Errors are ignored, as they only mean that the client has disconnected.
         let _ = events.end(rest);
         Ok(())
@@ -75,8 +74,29 @@ impl Events {
         self.sender.send(Event::default().event(name).data(data))
     }
 
+    /// Sends serialised results as events of limited size.
+    fn lists(&self, name: &str, results: &[Vec<u8>]) -> ControlFlow<()> {
+        let mut left = results;
+        while !left.is_empty() {
+            let mut bytes = 0;
+            let fits = |result: &&Vec<u8>| {
+                let fits = bytes < BATCH_BYTES;
+                bytes += result.len();
+                fits
+            };
+            let count = left.iter().take(BATCH).take_while(fits).count();
+            let (batch, others) = left.split_at(count);
+            left = others;
+            let list = [&b"["[..], &batch.join(&b','), b"]"].concat();
+            self.event(name, String::from_utf8_lossy(&list))?;
+        }
+        ControlFlow::Continue(())
+    }
+
     /// Sends the events that follow the results.
     fn end(&self, mut answer: SearchAnswer) -> ControlFlow<()> {
+        let related: Vec<Vec<u8>> = answer.related.iter().map(written).collect();
+        self.lists("related", &related)?;
         if let Some(facets) = answer.facets.take() {
             self.event("facets", text(&facets))?;
         }
@@ -104,21 +124,7 @@ impl Output for Events {
 
     fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         let results: Vec<Vec<u8>> = ranked.into_iter().flat_map(|one| one.results).collect();
-        let mut left = results.as_slice();
-        while !left.is_empty() {
-            let mut bytes = 0;
-            let fits = |result: &&Vec<u8>| {
-                let fits = bytes < BATCH_BYTES;
-                bytes += result.len();
-                fits
-            };
-            let count = left.iter().take(BATCH).take_while(fits).count();
-            let (batch, others) = left.split_at(count);
-            left = others;
-            let list = [&b"["[..], &batch.join(&b','), b"]"].concat();
-            self.event("matches", String::from_utf8_lossy(&list))?;
-        }
-        ControlFlow::Continue(())
+        self.lists("matches", &results)
     }
 
     fn is_live(&self) -> bool {

@@ -22,6 +22,7 @@ mod history;
 mod links;
 mod open_search;
 mod outline;
+mod phrase;
 mod policies;
 pub mod query;
 mod repositories;

@@ -8,9 +8,32 @@ use crate::http::search::AnyLanguage;
 
 /// Qualifiers that a click can remove from a query.
 const FILTERS: &[&str] = &[
-    "repo", "r", "org", "user", "lang", "language", "l", "path", "file", "f", "rev", "branch", "b",
-    "author", "updated", "before", "after", "type", "select", "is", "archived", "fork", "license",
-    "topic", "case",
+    "repo",
+    "r",
+    "org",
+    "user",
+    "lang",
+    "language",
+    "l",
+    "path",
+    "file",
+    "f",
+    "rev",
+    "branch",
+    "b",
+    "author",
+    "updated",
+    "before",
+    "after",
+    "type",
+    "select",
+    "is",
+    "archived",
+    "fork",
+    "license",
+    "topic",
+    "case",
+    "patterntype",
 ];
 
 /// A filter of a query, and the query without it.

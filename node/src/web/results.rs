@@ -29,6 +29,8 @@ pub struct Group {
 }
 
 pub struct Hit {
+    /// Whether the chunks are the passage of a related result, instead of matches.
+    pub is_passage: bool,
     /// Link to the first match in the file.
     pub link: String,
     /// The path, with its matches marked.
@@ -58,13 +60,22 @@ pub struct Line {
 
 /// Groups consecutive results by repository, in rank order.
 pub fn groups(query: &str, results: Vec<SearchResult>) -> Vec<Group> {
+    group(query, results, false)
+}
+
+/// Groups the related results of a question like [`groups`].
+pub fn passages(question: &str, related: Vec<SearchResult>) -> Vec<Group> {
+    group(question, related, true)
+}
+
+fn group(query: &str, results: Vec<SearchResult>, is_passage: bool) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     let narrowed = (results.len() > 1).then(|| Narrowed::new(query));
     let most = (PAGE_LINES / results.len().max(1)).max(SHOWN_LINES);
     for result in results {
         let is_same = |group: &&mut Group| group.repository == result.repository;
-        let hit =
-            (result.kind != ResultType::Repository).then(|| hit(&result, narrowed.as_ref(), most));
+        let hit = (result.kind != ResultType::Repository)
+            .then(|| hit(&result, narrowed.as_ref(), most, is_passage));
         if let Some(group) = groups.last_mut().filter(is_same) {
             group.files.extend(hit);
             continue;
@@ -81,7 +92,7 @@ pub fn groups(query: &str, results: Vec<SearchResult>) -> Vec<Group> {
 }
 
 /// Prepares a file with at most `most` lines. `narrowed` is the query if the page has other files.
-fn hit(result: &SearchResult, narrowed: Option<&Narrowed>, most: usize) -> Hit {
+fn hit(result: &SearchResult, narrowed: Option<&Narrowed>, most: usize, is_passage: bool) -> Hit {
     let path = bytes_of(&result.path, result.path_base64.as_deref());
     let revision = result.branches.first().map_or("", String::as_str);
     let marks: Vec<Mark> = result
@@ -107,9 +118,10 @@ fn hit(result: &SearchResult, narrowed: Option<&Narrowed>, most: usize) -> Hit {
         links::search(&narrowed.with(&format!("{} {path}", filter("repo", &result.repository))))
     });
     Hit {
+        is_passage,
         link: first.map_or_else(|| page.clone(), |line| line.link.clone()),
         path: name,
-        about: about(result),
+        about: about(result, is_passage),
         chunks,
         more,
         is_cut,
@@ -151,12 +163,12 @@ fn chosen(
     (chunks, more, all > count)
 }
 
-fn about(result: &SearchResult) -> Vec<String> {
+fn about(result: &SearchResult, is_passage: bool) -> Vec<String> {
     if let Some(page) = &result.page {
         return about_page(page);
     }
     let mut about: Vec<String> = result.language.iter().cloned().collect();
-    if result.kind == ResultType::Content && result.match_count > 1 {
+    if result.kind == ResultType::Content && result.match_count > 1 && !is_passage {
         about.push(format!("{} matches", text::number(result.match_count)));
     }
     let mut branches = result.branches.iter().take(SHOWN_BRANCHES).cloned().collect::<Vec<_>>();

@@ -5,10 +5,10 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_access::Action;
+use aeterna_access::{Action, Caller};
 use aeterna_index::TicketKind;
 use aeterna_index::query::About;
-use aeterna_index::search::{SearchRequest, about, of_each_kind};
+use aeterna_index::search::{Intent, SearchRequest, about, intent, of_each_kind};
 use aeterna_repo::ListFilter;
 use askama::Template;
 use axum::body::{Body, Bytes};
@@ -20,20 +20,22 @@ use serde::Deserialize;
 use super::code::message;
 use super::facets::{Facets, documents_of};
 use super::frame::{Frame, Html, Pages, html, page, render, render_part};
+use super::phrase::{self, Phrase};
 use super::query::{Filter, Narrowed, filters, parts};
-use super::results::{Group, groups};
+use super::results::{Group, groups, passages};
 use super::visitor::Visitor;
 use super::{filters, links, text};
+use crate::api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
 use crate::api::search::{
-    Alert, Corrected, Count, ResultType, SearchAnswer, SearchParameters, Skipped, Span,
+    Alert, Corrected, Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
+    Skipped, Span,
 };
-use crate::http::advice::advise;
 use crate::http::answer::Collected;
-use crate::http::blocking;
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 use crate::http::repos::visible_repositories;
 use crate::http::search::{request_of, search as run, start};
+use crate::http::{AppState, blocking, related};
 
 /// Lines of context above and below a match.
 const CONTEXT: i64 = 1;
@@ -47,6 +49,8 @@ const MATCHES: usize = 100;
 const FACETS_DEADLINE: Duration = Duration::from_secs(2);
 /// Maximum number of repositories listed on a page without results.
 const LISTED_REPOSITORIES: u32 = 12;
+/// Plain words from which a page with many matches offers to ask them as a question.
+const QUESTION_WORDS: usize = 4;
 /// The template's placeholder for the facets.
 const FACETS_PLACEHOLDER: &str = "<!--facets-->";
 
@@ -87,6 +91,20 @@ struct Results {
     nothing: Option<Nothing>,
     /// A link to the corrected query, and its text, if these are its results.
     corrected: Option<(String, String)>,
+    /// If these are the results of a phrase: the count of files with its words, and a link to them.
+    apart: Option<(String, String)>,
+    /// A link that asks the query as a question, if it reads like one and has no related results.
+    as_question: Option<String>,
+    related: Option<Related>,
+    /// The query that the facets count; `None` if the page has no facets.
+    counted: Option<String>,
+}
+
+/// The best files for a question.
+struct Related {
+    groups: Vec<Group>,
+    /// A link to more of them; `None` if they are the page's own results.
+    more: Option<String>,
 }
 
 /// Suggestions for a page without results.
@@ -140,9 +158,10 @@ pub async fn search(
         return Ok(html(facets(&visitor, &search.q).await));
     }
     let (status, results) = match found(&visitor, &search).await {
-        Ok(answer) => (StatusCode::OK, shown(&visitor, &search, answer).await?),
+        Ok((answer, phrase)) => (StatusCode::OK, shown(&visitor, &search, answer, phrase).await?),
         Err(problem) if problem.status().is_client_error() => {
-            (problem.status(), Results::refused(&search.q, &problem))
+            let related = Related::new(&search.q, problem.body().related.clone()).await?;
+            (problem.status(), Results { related, ..Results::refused(&search.q, &problem) })
         }
         Err(problem) => return Err(problem),
     };
@@ -152,36 +171,31 @@ pub async fn search(
     let title = format!("{} · Search", search.q.chars().take(80).collect::<String>());
     let frame = Frame { query: search.q.clone(), is_search: true, ..visitor.frame(&title) };
     let page = render(&frame, &results)?;
-    let Some((before, after)) =
-        page.split_once(FACETS_PLACEHOLDER).filter(|_| results.has_facets())
+    let Some(((before, after), query)) = page.split_once(FACETS_PLACEHOLDER).zip(results.counted)
     else {
         return Ok((status, html(page)).into_response());
     };
     let [before, after] = [before, after].map(|part| Bytes::from(part.to_owned()));
-    let counted = async move { Bytes::from(facets(&visitor, &search.q).await) };
+    let counted = async move { Bytes::from(facets(&visitor, &query).await) };
     let parts = stream::iter([before]).chain(stream::once(counted)).chain(stream::iter([after]));
     Ok(html(Body::from_stream(parts.map(Ok::<_, Infallible>))))
 }
 
-/// Searches as the API does, within the limits of the caller.
-async fn answer(visitor: &Visitor, request: SearchRequest) -> Result<SearchAnswer, Problem> {
+/// Runs searches on a blocking thread as one search, within the limits of the caller.
+async fn within_limits<T: Send + 'static>(
+    visitor: &Visitor,
+    request: SearchRequest,
+    work: impl FnOnce(&Arc<AppState>, &Caller, &SearchRequest) -> Result<T, Problem> + Send + 'static,
+) -> Result<T, Problem> {
     let _counted = visitor.state.access.begin(&visitor.caller)?;
-    start(&visitor.state, Arc::clone(&visitor.caller), request, |state, caller, request| {
-        let results = Collected::default();
-        let response = run(state, caller, request, &results)?;
-        let mut answer = SearchAnswer::new(response, u64::from(state.manager.index().count()));
-        // The search for the facets repeats the page's search, which has already returned the
-        // advice.
-        if !request.facets {
-            advise(state, caller, request, &mut answer);
-        }
-        Ok(SearchAnswer { results: results.take(), ..answer })
-    })?
-    .finish()
-    .await
+    start(&visitor.state, Arc::clone(&visitor.caller), request, work)?.finish().await
 }
 
-async fn found(visitor: &Visitor, search: &Search) -> Result<SearchAnswer, Problem> {
+/// Returns a page of results: those of the phrase, if the words occur as one.
+async fn found(
+    visitor: &Visitor,
+    search: &Search,
+) -> Result<(SearchAnswer, Option<Phrase>), Problem> {
     let config = &visitor.state.config;
     let [most, largest] = [config.max_context_lines, config.max_page_size]
         .map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
@@ -196,7 +210,15 @@ async fn found(visitor: &Visitor, search: &Search) -> Result<SearchAnswer, Probl
     let limits = &mut request.limits;
     limits.documents = limits.documents.min(MAX_RESULTS);
     limits.ranges_per_document = limits.ranges_per_document.min(MATCHES);
-    answer(visitor, request).await
+    within_limits(visitor, request, |state, caller, request| {
+        let phrase = phrase::find(state, caller, request);
+        let query = phrase.as_ref().map_or(&request.query, |phrase| &phrase.queries.phrase);
+        let request = SearchRequest { query: query.clone(), ..request.clone() };
+        let results = Collected::default();
+        let answer = related::answer(state, caller, &request, SearchMode::Auto, &results)?;
+        Ok((SearchAnswer { results: results.take(), ..answer }, phrase))
+    })
+    .await
 }
 
 /// Counts all results of a query.
@@ -211,7 +233,11 @@ async fn counted(visitor: &Visitor, query: &str) -> Result<SearchAnswer, Problem
     let mut request = request_of(&visitor.state, &visitor.caller, parameters)?;
     request.limits.documents = 1;
     request.limits.deadline = request.limits.deadline.min(FACETS_DEADLINE);
-    answer(visitor, request).await
+    within_limits(visitor, request, |state, caller, request| {
+        let response = run(state, caller, request, &Collected::default())?;
+        Ok(SearchAnswer::new(response, u64::from(state.manager.index().count())))
+    })
+    .await
 }
 
 /// Counts matches in other kinds of documents for a code search, and in each kind for `type:any`.
@@ -283,25 +309,46 @@ async fn shown(
     visitor: &Visitor,
     search: &Search,
     mut answer: SearchAnswer,
+    phrase: Option<Phrase>,
 ) -> Result<Results, Problem> {
-    let mut query = search.q.clone();
+    let (mut query, apart) = match phrase {
+        Some(Phrase { queries, files }) => {
+            let apart = (text::counted(files, "file", "files"), links::search(&queries.apart));
+            (queries.phrase, Some(apart))
+        }
+        None => (search.q.clone(), None),
+    };
     let mut corrected = None;
     if let Some(instead) = answer.corrected.take() {
         let Corrected { query: meant, results, stats, next_cursor } = *instead;
         corrected = Some((links::search(&meant), meant.clone()));
         query = meant;
+        remove_repeated(&mut answer.related, &results);
         answer = SearchAnswer { results, stats, next_cursor, ..answer };
         // The corrected results are already on the page, so a link to them is unnecessary.
         answer.alerts.iter_mut().for_each(|alert| alert.rewrite = None);
     }
-    let is_empty = answer.results.is_empty() && search.cursor.is_none();
+    let intent = intent(&search.q);
+    let is_question = intent == Intent::Question;
+    let files = answer.related.len() as u64;
+    let is_empty =
+        answer.results.is_empty() && search.cursor.is_none() && !(is_question && files > 0);
+    let is_sentence = intent == Intent::Either
+        && search.q.split_whitespace().filter(|word| !word.contains(':')).count() >= QUESTION_WORDS;
+    let as_question = (is_sentence && files == 0 && !is_empty)
+        .then(|| links::search(&format!("{QUESTION_PREFIX}{}", search.q)));
     let nothing = if is_empty { Some(nothing(visitor, &search.q).await?) } else { None };
     let stats = &answer.stats;
     let (one, several) = match answer.results.first().map(|result| result.kind) {
         Some(ResultType::Repository) => ("repository", "repositories"),
         _ => documents_of(about(&query)),
     };
-    let documents = text::counted(stats.document_count, one, several);
+    let documents = match is_question {
+        true => text::counted(Count { value: files, relation: Relation::Eq }, one, several),
+        false => text::counted(stats.document_count, one, several),
+    };
+    let counted = (!answer.results.is_empty() && corrected.is_none()).then(|| query.clone());
+    let related = Related::new(&search.q, answer.related).await?;
     let list = links::search(&query);
     // Highlighting takes a while, and must not block other requests.
     let groups = blocking::run(move || groups(&query, answer.results)).await?;
@@ -315,6 +362,10 @@ async fn shown(
         pages: Pages::new(&list, search.cursor.as_deref(), answer.next_cursor.as_deref()),
         nothing,
         corrected,
+        apart,
+        as_question,
+        related,
+        counted,
     })
 }
 
@@ -360,11 +411,25 @@ impl Results {
             pages: Pages { first: restart, next: None },
             nothing: None,
             corrected: None,
+            apart: None,
+            as_question: None,
+            related: None,
+            counted: None,
         }
     }
+}
 
-    fn has_facets(&self) -> bool {
-        self.error.is_none() && !self.groups.is_empty() && self.corrected.is_none()
+impl Related {
+    async fn new(query: &str, results: Vec<SearchResult>) -> Result<Option<Self>, Problem> {
+        if results.is_empty() {
+            return Ok(None);
+        }
+        let is_question = intent(query) == Intent::Question;
+        let prefix = if is_question { "" } else { QUESTION_PREFIX };
+        let question = format!("{prefix}{query}");
+        let more = (!is_question).then(|| links::search(&question));
+        let groups = blocking::run(move || passages(&question, results)).await?;
+        Ok(Some(Self { groups, more }))
     }
 }
 

@@ -31,6 +31,7 @@ const QUALIFIERS: &[(&str, &str)] = &[
     ("select:", "repo, file, content or symbol"),
     ("is:", "vendored, generated, archived, fork, public or private"),
     ("case:", "yes to tell upper from lower case"),
+    ("patterntype:", "question for plain English, exact for matches alone"),
     ("content:", "text in files, not in their paths"),
     ("org:", "an organisation or user"),
     ("license:", "a licence, such as MIT"),
@@ -51,7 +52,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("case", &["yes", "no", "auto"]),
     ("archived", &["yes", "no", "only"]),
     ("fork", &["yes", "no", "only"]),
-    ("patterntype", &["literal", "regexp", "phrase"]),
+    ("patterntype", &["literal", "regexp", "phrase", "question", "exact"]),
 ];
 
 #[derive(Debug, Deserialize)]

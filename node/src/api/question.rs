@@ -1,0 +1,47 @@
+//! The choice between an exact search and a question.
+
+use aeterna_index::search::{Intent, intent};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::search::SearchResult;
+
+/// Turns a query into a question when it is put in front of it.
+pub const QUESTION_PREFIX: &str = "patterntype:question ";
+/// Code of the alert that the search for related results has failed.
+pub const RELATED_FAILED: &str = "related-failed";
+/// Code of the alert that related results have gaps which `skipped` does not list.
+pub const RELATED_INCOMPLETE: &str = "related-incomplete";
+
+/// Whether a search returns matches, related results, or both.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum SearchMode {
+    /// Matches, followed by related results if plain words match few files.
+    #[default]
+    Auto,
+    /// Only matches, unless the query has `patterntype:question`.
+    Exact,
+    /// Only related results: the best files for a question.
+    Question,
+}
+
+impl SearchMode {
+    /// Returns how a query is answered in this mode.
+    pub fn intent(self, query: &str) -> Intent {
+        if self == Self::Question {
+            return Intent::Question;
+        }
+        match intent(query) {
+            Intent::Either if self == Self::Exact => Intent::Exact,
+            intent => intent,
+        }
+    }
+}
+
+/// Removes the related results whose files are among the results of a corrected query.
+pub fn remove_repeated(related: &mut Vec<SearchResult>, corrected: &[SearchResult]) {
+    related.retain(|one| {
+        !corrected.iter().any(|other| other.repository == one.repository && other.path == one.path)
+    });
+}
