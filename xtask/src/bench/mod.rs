@@ -20,6 +20,7 @@ mod measure;
 mod patterns;
 mod plot;
 mod push;
+mod questions;
 mod relevance;
 mod report;
 mod results;
@@ -61,6 +62,8 @@ enum Instead {
     Report,
     /// How often the wanted document comes first, over labelled queries
     Relevance(relevance::Options),
+    /// Quality and speed of answers to questions in plain English
+    Questions(questions::Options),
     /// Clusters of real processes on this machine, and a model of a large one
     Cluster(cluster::Options),
     /// Decisions of access control, and visible repositories among many
@@ -151,6 +154,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
             cluster::report_again()
         }
         Some(Instead::Relevance(options)) => relevance::run(options),
+        Some(Instead::Questions(options)) => questions::run(options),
         Some(Instead::Cluster(options)) => cluster::run(options),
         Some(Instead::Catalog) => catalog::run(),
         Some(Instead::Access) => access::run(),
