@@ -9,6 +9,7 @@
 
 #![warn(missing_docs)]
 
+mod attributes;
 mod bits;
 pub mod document;
 pub mod encoding;
@@ -16,16 +17,30 @@ pub mod error;
 mod fourgram;
 #[cfg(fuzzing)]
 pub mod fuzzing;
-pub mod languages;
 mod options;
 pub mod plan;
 pub mod query;
 pub mod search;
 mod segment;
 mod shard;
-pub mod symbols;
 mod ticket;
 pub mod trigram;
+
+/// Detects languages, and recognizes vendored and generated files, documentation and tests.
+pub mod languages {
+    pub use aeterna_syntax::languages::{
+        Language, LanguageType, detect, is_documentation, is_example, is_generated, is_test,
+        is_vendored,
+    };
+
+    pub use crate::attributes::{Attributes, PathAttributes};
+}
+
+/// Finds definitions in source code.
+pub mod symbols {
+    pub(crate) use aeterna_syntax::package;
+    pub use aeterna_syntax::{Extractor, Limits, Symbol, SymbolError, SymbolKind};
+}
 
 pub use document::{
     ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts, OmitReason, Part,

@@ -1,9 +1,9 @@
 //! Detects the encoding of a file.
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs as web;
+use encoding_rs as whatwg;
 
-use super::{Encoding, Kind, UTF8_MARK, nul};
+use super::{Encoding, Kind, UTF8_BOM, nul};
 
 /// Number of bytes in which a NUL is looked for, as in git (`buffer_is_binary`, xdiff-interface.c).
 const BINARY_PROBE: usize = 8_000;
@@ -24,37 +24,37 @@ pub(crate) enum Form {
     Binary,
 }
 
-/// Classifies a file. If it is in another encoding than UTF-8, its decoded text replaces `content`. `named` is the
+/// Classifies a file. If it is in another encoding than UTF-8, its decoded text replaces `content`. `declared` is the
 /// encoding that the repository specifies.
-pub(crate) fn read(content: &mut Vec<u8>, named: Option<Encoding>) -> Form {
-    if named == Some(Encoding::NOTEBOOK)
+pub(crate) fn read(content: &mut Vec<u8>, declared: Option<Encoding>) -> Form {
+    if declared == Some(Encoding::NOTEBOOK)
         && let Some(text) = Encoding::NOTEBOOK.decode(content)
     {
         *content = text.into_bytes();
         return Form::Encoded(Encoding::NOTEBOOK);
     }
-    let marked = match content.get(..2) {
+    let has_bom = match content.get(..2) {
         Some([0xff, 0xfe]) => Some(false),
         Some([0xfe, 0xff]) => Some(true),
         _ => None,
     };
-    if let Some(big_endian) = marked
+    if let Some(big_endian) = has_bom
         && let Some(text) = utf16(&content[2..], big_endian, |c| c != '\0')
     {
         *content = text.into_bytes();
-        return Form::Encoded(Encoding(Kind::Utf16 { big_endian, marked: true }));
+        return Form::Encoded(Encoding(Kind::Utf16 { big_endian, has_bom: true }));
     }
     let has_nul = memchr::memchr(0, &content[..content.len().min(BINARY_PROBE)]).is_some();
     let found = if has_nul {
         let is_text = nul::is_text(content);
         let is_utf8 = is_text && std::str::from_utf8(content).is_ok();
         // ASCII can also be valid UTF-16.
-        let utf16 = match is_utf8 && named.is_none() {
+        let utf16 = match is_utf8 && declared.is_none() {
             true => None,
-            false => unmarked_utf16(content, named),
+            false => utf16_without_bom(content, declared),
         };
         let other = || {
-            let found = legacy(content, named, |c| c == '\0' || is_text_character(c))?;
+            let found = legacy(content, declared, |c| c == '\0' || is_text_character(c))?;
             is_one_script(&found.0).then_some(found)
         };
         match utf16 {
@@ -65,13 +65,13 @@ pub(crate) fn read(content: &mut Vec<u8>, named: Option<Encoding>) -> Form {
                 None => return Form::Binary,
             },
         }
-    } else if content.starts_with(UTF8_MARK) {
-        content.drain(..UTF8_MARK.len());
-        return Form::Encoded(Encoding(Kind::MarkedUtf8));
+    } else if content.starts_with(UTF8_BOM) {
+        content.drain(..UTF8_BOM.len());
+        return Form::Encoded(Encoding(Kind::Utf8WithBom));
     } else if std::str::from_utf8(content).is_ok() {
         return Form::Utf8;
     } else {
-        match legacy(content, named, is_text_character) {
+        match legacy(content, declared, is_text_character) {
             Some(found) => found,
             None => return Form::Bytes,
         }
@@ -80,36 +80,36 @@ pub(crate) fn read(content: &mut Vec<u8>, named: Option<Encoding>) -> Form {
     Form::Encoded(found.1)
 }
 
-/// Decodes UTF-16. Returns `None` if it is invalid or contains an unwanted character.
+/// Decodes UTF-16. Returns `None` if it is invalid or contains a character that is not allowed.
 pub(super) fn utf16(
     bytes: &[u8],
     big_endian: bool,
-    is_wanted: impl Fn(char) -> bool,
+    is_allowed: impl Fn(char) -> bool,
 ) -> Option<String> {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let unit = if big_endian { u16::from_be_bytes } else { u16::from_le_bytes };
     let text = char::decode_utf16(pairs.iter().map(|pair| unit(*pair)));
-    let text = text.map(|c| c.ok().filter(|c| is_wanted(*c)));
+    let text = text.map(|c| c.ok().filter(|c| is_allowed(*c)));
     if rest.is_empty() { text.collect() } else { None }
 }
 
-/// Decodes bytes with a NUL as UTF-16 if they certainly are.
-fn unmarked_utf16(content: &[u8], named: Option<Encoding>) -> Option<(String, Encoding)> {
-    let named = named.filter(|named| matches!(named.0, Kind::Utf16 { .. }));
-    if let Some(named) = named
-        && let Some(text) = named.decode(content)
+/// Decodes bytes with a NUL as UTF-16 if there is no doubt about it.
+fn utf16_without_bom(content: &[u8], declared: Option<Encoding>) -> Option<(String, Encoding)> {
+    let declared = declared.filter(|declared| matches!(declared.0, Kind::Utf16 { .. }));
+    if let Some(declared) = declared
+        && let Some(text) = declared.decode(content)
     {
-        return Some((text, named));
+        return Some((text, declared));
     }
     if content.len() < SHORTEST_UTF16 {
         return None;
     }
     // The high bytes of Latin letters, spaces and line ends are 0.
     let (pairs, _) = content[..content.len().min(BINARY_PROBE)].as_chunks::<2>();
-    let zeros = |place: usize| pairs.iter().filter(|pair| pair[place] == 0).count();
+    let zeros = |index: usize| pairs.iter().filter(|pair| pair[index] == 0).count();
     let big_endian = zeros(0) > zeros(1);
     let text = utf16(content, big_endian, is_text_character)?;
-    let encoding = Encoding(Kind::Utf16 { big_endian, marked: false });
+    let encoding = Encoding(Kind::Utf16 { big_endian, has_bom: false });
     is_one_script(&text).then_some((text, encoding))
 }
 
@@ -148,47 +148,50 @@ fn is_one_script(text: &str) -> bool {
 /// Decodes bytes that are not UTF-8 in the specified encoding, or else in the most likely one.
 fn legacy(
     content: &[u8],
-    named: Option<Encoding>,
-    is_wanted: impl Fn(char) -> bool,
+    declared: Option<Encoding>,
+    is_allowed: impl Fn(char) -> bool,
 ) -> Option<(String, Encoding)> {
     let decode = |encoding: Encoding| {
         let text = encoding.decode(content)?;
-        text.chars().all(&is_wanted).then_some((text, encoding))
+        text.chars().all(&is_allowed).then_some((text, encoding))
     };
-    if let Some(found) = named.and_then(decode) {
+    if let Some(found) = declared.and_then(decode) {
         return Some(found);
     }
     let sample = sample(content);
-    let guess = if has_signs_alone(&sample) { web::WINDOWS_1252 } else { guess(&sample) };
+    let guess = if has_only_symbols(&sample) { whatwg::WINDOWS_1252 } else { guess(&sample) };
     // Cyrillic letters in IBM866 often look like UTF-8. Damaged UTF-8, on the other hand, would contain box-drawing
     // characters in IBM866, and not letters.
-    if guess != web::IBM866 && is_damaged_utf8(&sample, guess.is_single_byte()) {
+    if guess != whatwg::IBM866 && is_damaged_utf8(&sample, guess.is_single_byte()) {
         return None;
     }
-    let found = Encoding::of_web(guess).and_then(decode);
+    let found = Encoding::from_whatwg(guess).and_then(decode);
     // GB18030 extends GBK, and encodes some characters differently.
     found.or_else(|| {
-        (guess == web::GBK).then(|| Encoding::of_web(web::GB18030)).flatten().and_then(decode)
+        (guess == whatwg::GBK)
+            .then(|| Encoding::from_whatwg(whatwg::GB18030))
+            .flatten()
+            .and_then(decode)
     })
 }
 
-/// Returns whether the only non-ASCII characters are single signs such as `°` and `±`. Only letters indicate a language
-/// and thus an encoding; without any, the most common encoding is assumed.
-fn has_signs_alone(sample: &[u8]) -> bool {
-    const SIGNS: &[u8] =
+/// Returns whether the only non-ASCII characters are single symbols such as `°` and `±`. Only letters indicate a
+/// language and thus an encoding; without any, the most common encoding is assumed.
+fn has_only_symbols(sample: &[u8]) -> bool {
+    const SYMBOLS: &[u8] =
         b"\x80\x85\x91\x92\x93\x94\x95\x96\x97\x99\xa0\xa2\xa3\xa5\xa7\xa9\xab\xae\
                            \xb0\xb1\xb2\xb3\xb5\xb7\xbb\xbc\xbd\xbe\xd7";
-    let mut was_sign = false;
+    let mut was_symbol = false;
     sample.iter().all(|byte| {
-        let is_sign = !byte.is_ascii();
-        let is_alone = !(was_sign && is_sign);
-        was_sign = is_sign;
-        is_alone && (!is_sign || SIGNS.contains(byte))
+        let is_symbol = !byte.is_ascii();
+        let is_alone = !(was_symbol && is_symbol);
+        was_symbol = is_symbol;
+        is_alone && (!is_symbol || SYMBOLS.contains(byte))
     })
 }
 
 /// Returns the most likely encoding of bytes that are not UTF-8.
-pub(super) fn guess(bytes: &[u8]) -> &'static web::Encoding {
+pub(super) fn guess(bytes: &[u8]) -> &'static whatwg::Encoding {
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
     // The sample may end within a character, which must not count as an error.
     detector.feed(bytes, false);
@@ -200,7 +203,7 @@ fn sample(content: &[u8]) -> Vec<u8> {
     let mut sample = Vec::new();
     let mut at = 0;
     while sample.len() < SAMPLE_BYTES {
-        let first = at + web::Encoding::ascii_valid_up_to(&content[at..]);
+        let first = at + whatwg::Encoding::ascii_valid_up_to(&content[at..]);
         if first == content.len() {
             break;
         }
@@ -289,10 +292,10 @@ mod tests {
     fn utf_8_stays_as_it_is() {
         for text in ["", "plain\r\n", "größe", "設定"] {
             assert_eq!(found(text.as_bytes()), (Form::Utf8, text.as_bytes().to_vec()));
-            let marked = found(format!("\u{feff}{text}").as_bytes());
+            let has_bom = found(format!("\u{feff}{text}").as_bytes());
             assert_eq!(
-                marked,
-                (Form::Encoded(Encoding(Kind::MarkedUtf8)), text.as_bytes().to_vec())
+                has_bom,
+                (Form::Encoded(Encoding(Kind::Utf8WithBom)), text.as_bytes().to_vec())
             );
         }
         // One damaged byte must not change how the others are read.
@@ -317,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn binary_files_are_no_text() {
+    fn binary_files_are_not_decoded() {
         let numbers = |bytes: fn(u16) -> [u8; 2]| (0..600u16).flat_map(bytes).collect::<Vec<u8>>();
         let steps = |bytes: fn(u16) -> [u8; 2]| (1..200u16).flat_map(|n| bytes(n * 256)).collect();
         let noise = |seed: u64| -> Vec<u8> {
@@ -355,7 +358,7 @@ mod tests {
         let (form, content) = found(&encoded("windows-1252", text));
         assert_eq!(
             (form, &*content),
-            (Form::Encoded(Encoding::of_web(web::WINDOWS_1252).unwrap()), text.as_bytes())
+            (Form::Encoded(Encoding::from_whatwg(whatwg::WINDOWS_1252).unwrap()), text.as_bytes())
         );
     }
 
@@ -366,13 +369,13 @@ mod tests {
     }
 
     #[test]
-    fn an_encoding_that_is_named_wins() {
+    fn a_declared_encoding_wins() {
         let bytes = encoded("windows-1251", "// да\n");
         let mut content = bytes.clone();
-        let named = Encoding::from_label(b"koi8-r");
-        assert_eq!(read(&mut content, named), Form::Encoded(named.unwrap()));
+        let declared = Encoding::from_label(b"koi8-r");
+        assert_eq!(read(&mut content, declared), Form::Encoded(declared.unwrap()));
         let mut content = "größe".as_bytes().to_vec();
-        assert_eq!(read(&mut content, named), Form::Utf8, "git has converted it");
+        assert_eq!(read(&mut content, declared), Form::Utf8, "git has converted it");
         // An encoding that does not fit is ignored.
         let mut content = b"Gr\xf6\xdfe".to_vec();
         assert!(matches!(read(&mut content, Encoding::from_label(b"utf-16")), Form::Encoded(_)));
@@ -380,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_far_behind_counts() {
+    fn late_non_ascii_text_is_sampled() {
         let line = "int x = 1; // nothing\n".repeat(5_000);
         let text = format!("{line}// Übertragung läuft\n{line}");
         let (_, content) = found(&encoded("windows-1252", &text));

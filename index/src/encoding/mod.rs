@@ -10,7 +10,7 @@ mod nul;
 pub(crate) use detect::{Form, read};
 pub(crate) use notebook::has_notebook_name;
 
-use encoding_rs as web;
+use encoding_rs as whatwg;
 
 /// An encoding of a file, other than plain UTF-8.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -19,10 +19,10 @@ pub struct Encoding(Kind);
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 enum Kind {
     /// UTF-8 with a byte-order mark.
-    MarkedUtf8,
+    Utf8WithBom,
     Utf16 {
         big_endian: bool,
-        marked: bool,
+        has_bom: bool,
     },
     /// A Jupyter notebook, whose text contains the code of its cells as typed.
     Notebook,
@@ -31,65 +31,65 @@ enum Kind {
 }
 
 /// Encodings older than Unicode. Segments store the indexes, so new encodings must be appended.
-static LEGACY: [&web::Encoding; 34] = [
-    web::WINDOWS_1252,
-    web::WINDOWS_1250,
-    web::WINDOWS_1251,
-    web::WINDOWS_1253,
-    web::WINDOWS_1254,
-    web::WINDOWS_1255,
-    web::WINDOWS_1256,
-    web::WINDOWS_1257,
-    web::WINDOWS_1258,
-    web::WINDOWS_874,
-    web::SHIFT_JIS,
-    web::EUC_JP,
-    web::GBK,
-    web::GB18030,
-    web::BIG5,
-    web::EUC_KR,
-    web::KOI8_R,
-    web::KOI8_U,
-    web::IBM866,
-    web::MACINTOSH,
-    web::X_MAC_CYRILLIC,
-    web::ISO_8859_2,
-    web::ISO_8859_3,
-    web::ISO_8859_4,
-    web::ISO_8859_5,
-    web::ISO_8859_6,
-    web::ISO_8859_7,
-    web::ISO_8859_8,
-    web::ISO_8859_10,
-    web::ISO_8859_13,
-    web::ISO_8859_14,
-    web::ISO_8859_15,
-    web::ISO_8859_16,
-    web::ISO_8859_8_I,
+static LEGACY: [&whatwg::Encoding; 34] = [
+    whatwg::WINDOWS_1252,
+    whatwg::WINDOWS_1250,
+    whatwg::WINDOWS_1251,
+    whatwg::WINDOWS_1253,
+    whatwg::WINDOWS_1254,
+    whatwg::WINDOWS_1255,
+    whatwg::WINDOWS_1256,
+    whatwg::WINDOWS_1257,
+    whatwg::WINDOWS_1258,
+    whatwg::WINDOWS_874,
+    whatwg::SHIFT_JIS,
+    whatwg::EUC_JP,
+    whatwg::GBK,
+    whatwg::GB18030,
+    whatwg::BIG5,
+    whatwg::EUC_KR,
+    whatwg::KOI8_R,
+    whatwg::KOI8_U,
+    whatwg::IBM866,
+    whatwg::MACINTOSH,
+    whatwg::X_MAC_CYRILLIC,
+    whatwg::ISO_8859_2,
+    whatwg::ISO_8859_3,
+    whatwg::ISO_8859_4,
+    whatwg::ISO_8859_5,
+    whatwg::ISO_8859_6,
+    whatwg::ISO_8859_7,
+    whatwg::ISO_8859_8,
+    whatwg::ISO_8859_10,
+    whatwg::ISO_8859_13,
+    whatwg::ISO_8859_14,
+    whatwg::ISO_8859_15,
+    whatwg::ISO_8859_16,
+    whatwg::ISO_8859_8_I,
 ];
 /// Number in a segment of the first encoding in [`LEGACY`]. 0 stands for no encoding.
 const FIRST_LEGACY: u8 = 16;
-/// Names that iconv supports, and which therefore occur in `.gitattributes` and commits, but which the web does not
+/// Names that iconv supports, and which therefore occur in `.gitattributes` and commits, but which the WHATWG does not
 /// define.
-const ALIASES: [(&str, &web::Encoding); 9] = [
-    ("latin-1", &web::WINDOWS_1252_INIT),
-    ("cp932", &web::SHIFT_JIS_INIT),
-    ("eucjp", &web::EUC_JP_INIT),
-    ("cp936", &web::GBK_INIT),
-    ("cp949", &web::EUC_KR_INIT),
-    ("uhc", &web::EUC_KR_INIT),
-    ("euckr", &web::EUC_KR_INIT),
-    ("cp950", &web::BIG5_INIT),
-    ("big-5", &web::BIG5_INIT),
+const ALIASES: [(&str, &whatwg::Encoding); 9] = [
+    ("latin-1", &whatwg::WINDOWS_1252_INIT),
+    ("cp932", &whatwg::SHIFT_JIS_INIT),
+    ("eucjp", &whatwg::EUC_JP_INIT),
+    ("cp936", &whatwg::GBK_INIT),
+    ("cp949", &whatwg::EUC_KR_INIT),
+    ("uhc", &whatwg::EUC_KR_INIT),
+    ("euckr", &whatwg::EUC_KR_INIT),
+    ("cp950", &whatwg::BIG5_INIT),
+    ("big-5", &whatwg::BIG5_INIT),
 ];
 
-const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
+const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
-fn by_label(label: &[u8]) -> Option<&'static web::Encoding> {
+fn by_label(label: &[u8]) -> Option<&'static whatwg::Encoding> {
     let label = label.trim_ascii();
     let is_alias = |(name, _): &&(&str, _)| name.as_bytes().eq_ignore_ascii_case(label);
     let alias = || ALIASES.iter().find(is_alias).map(|(_, encoding)| *encoding);
-    web::Encoding::for_label(label).or_else(alias)
+    whatwg::Encoding::for_label(label).or_else(alias)
 }
 
 /// Decodes a part of a text, such as the author of a commit. Without a known `label`, it is UTF-8 if valid, and else in
@@ -97,7 +97,7 @@ fn by_label(label: &[u8]) -> Option<&'static web::Encoding> {
 #[must_use]
 pub fn decode_in(part: &[u8], label: Option<&[u8]>, whole: &[u8]) -> String {
     let encoding = label.and_then(by_label).unwrap_or_else(|| match std::str::from_utf8(part) {
-        Ok(_) => web::UTF_8,
+        Ok(_) => whatwg::UTF_8,
         Err(_) => detect::guess(whole),
     });
     encoding.decode_without_bom_handling(part).0.into_owned()
@@ -105,19 +105,19 @@ pub fn decode_in(part: &[u8], label: Option<&[u8]>, whole: &[u8]) -> String {
 
 /// Returns whether bytes are UTF-8 without a byte-order mark.
 pub(crate) fn is_plain(bytes: &[u8]) -> bool {
-    !bytes.starts_with(UTF8_MARK) && std::str::from_utf8(bytes).is_ok()
+    !bytes.starts_with(UTF8_BOM) && std::str::from_utf8(bytes).is_ok()
 }
 
-/// Decodes a file that is not in UTF-8, and returns its encoding. Returns `None` for UTF-8 and for binary data. `named`
-/// is the encoding from [`PathAttributes`](crate::PathAttributes).
+/// Decodes a file that is not in UTF-8, and returns its encoding. Returns `None` for UTF-8 and for binary data.
+/// `declared` is the encoding from [`PathAttributes`](crate::PathAttributes).
 #[must_use]
-pub fn decode(bytes: &[u8], named: Option<Encoding>) -> Option<(String, Encoding)> {
+pub fn decode(bytes: &[u8], declared: Option<Encoding>) -> Option<(String, Encoding)> {
     if is_plain(bytes) && !bytes.contains(&0) {
         return None;
     }
     let mut content = bytes.to_vec();
-    match read(&mut content, named) {
-        Form::Encoded(encoding) if encoding != Encoding(Kind::MarkedUtf8) => {
+    match read(&mut content, declared) {
+        Form::Encoded(encoding) if encoding != Encoding(Kind::Utf8WithBom) => {
             Some((String::from_utf8(content).ok()?, encoding))
         }
         _ => None,
@@ -137,42 +137,42 @@ impl Encoding {
             Some((name, mark)) if mark.eq_ignore_ascii_case(b"-bom") => name,
             _ => label,
         };
-        Self::of_web(by_label(name)?)
+        Self::from_whatwg(by_label(name)?)
     }
 
-    fn of_web(encoding: &web::Encoding) -> Option<Self> {
-        let utf16 = |big_endian| Some(Self(Kind::Utf16 { big_endian, marked: false }));
-        if encoding == web::UTF_16LE {
+    fn from_whatwg(encoding: &whatwg::Encoding) -> Option<Self> {
+        let utf16 = |big_endian| Some(Self(Kind::Utf16 { big_endian, has_bom: false }));
+        if encoding == whatwg::UTF_16LE {
             return utf16(false);
         }
-        if encoding == web::UTF_16BE {
+        if encoding == whatwg::UTF_16BE {
             return utf16(true);
         }
-        let place = LEGACY.iter().position(|known| *known == encoding)?;
-        Some(Self(Kind::Legacy(place as u8)))
+        let index = LEGACY.iter().position(|known| *known == encoding)?;
+        Some(Self(Kind::Legacy(index as u8)))
     }
 
     /// Returns the number of the encoding in a segment, which is never 0.
     pub(crate) fn number(self) -> u8 {
         match self.0 {
-            Kind::MarkedUtf8 => 1,
-            Kind::Utf16 { big_endian, marked } => 2 + u8::from(big_endian) + 2 * u8::from(marked),
+            Kind::Utf8WithBom => 1,
+            Kind::Utf16 { big_endian, has_bom } => 2 + u8::from(big_endian) + 2 * u8::from(has_bom),
             Kind::Notebook => 6,
-            Kind::Legacy(place) => FIRST_LEGACY + place,
+            Kind::Legacy(index) => FIRST_LEGACY + index,
         }
     }
 
     pub(crate) fn from_number(number: u8) -> Option<Self> {
         match number {
-            1 => Some(Self(Kind::MarkedUtf8)),
+            1 => Some(Self(Kind::Utf8WithBom)),
             2..=5 => {
                 let bits = number - 2;
-                Some(Self(Kind::Utf16 { big_endian: bits & 1 != 0, marked: bits & 2 != 0 }))
+                Some(Self(Kind::Utf16 { big_endian: bits & 1 != 0, has_bom: bits & 2 != 0 }))
             }
             6 => Some(Self::NOTEBOOK),
             _ => {
-                let place = number.checked_sub(FIRST_LEGACY)?;
-                (usize::from(place) < LEGACY.len()).then_some(Self(Kind::Legacy(place)))
+                let index = number.checked_sub(FIRST_LEGACY)?;
+                (usize::from(index) < LEGACY.len()).then_some(Self(Kind::Legacy(index)))
             }
         }
     }
@@ -181,38 +181,38 @@ impl Encoding {
     #[must_use]
     pub fn name(self) -> &'static str {
         match self.0 {
-            Kind::MarkedUtf8 | Kind::Notebook => "UTF-8",
+            Kind::Utf8WithBom | Kind::Notebook => "UTF-8",
             Kind::Utf16 { big_endian: false, .. } => "UTF-16LE",
             Kind::Utf16 { big_endian: true, .. } => "UTF-16BE",
-            Kind::Legacy(place) => LEGACY[usize::from(place)].name(),
+            Kind::Legacy(index) => LEGACY[usize::from(index)].name(),
         }
     }
 
     pub(crate) fn mark_bytes(self) -> usize {
         match self.0 {
-            Kind::MarkedUtf8 => UTF8_MARK.len(),
-            Kind::Utf16 { marked: true, .. } => 2,
-            Kind::Utf16 { marked: false, .. } | Kind::Notebook | Kind::Legacy(_) => 0,
+            Kind::Utf8WithBom => UTF8_BOM.len(),
+            Kind::Utf16 { has_bom: true, .. } => 2,
+            Kind::Utf16 { has_bom: false, .. } | Kind::Notebook | Kind::Legacy(_) => 0,
         }
     }
 
     /// Returns whether the file consists of the text's bytes after a byte-order mark.
     pub(crate) fn is_utf8(self) -> bool {
-        self.0 == Kind::MarkedUtf8
+        self.0 == Kind::Utf8WithBom
     }
 
     /// Encodes a part of the text as it is in the file.
     #[must_use]
     pub fn encode(self, text: &str) -> Vec<u8> {
         match self.0 {
-            Kind::MarkedUtf8 | Kind::Notebook => text.as_bytes().to_vec(),
+            Kind::Utf8WithBom | Kind::Notebook => text.as_bytes().to_vec(),
             Kind::Utf16 { big_endian: false, .. } => {
                 text.encode_utf16().flat_map(u16::to_le_bytes).collect()
             }
             Kind::Utf16 { big_endian: true, .. } => {
                 text.encode_utf16().flat_map(u16::to_be_bytes).collect()
             }
-            Kind::Legacy(place) => LEGACY[usize::from(place)].encode(text).0.into_owned(),
+            Kind::Legacy(index) => LEGACY[usize::from(index)].encode(text).0.into_owned(),
         }
     }
 
@@ -220,11 +220,11 @@ impl Encoding {
     /// again would give other bytes.
     fn decode(self, bytes: &[u8]) -> Option<String> {
         match self.0 {
-            Kind::MarkedUtf8 => None,
+            Kind::Utf8WithBom => None,
             Kind::Notebook => notebook::text(str::from_utf8(bytes).ok()?),
             Kind::Utf16 { big_endian, .. } => detect::utf16(bytes, big_endian, |c| c != '\0'),
-            Kind::Legacy(place) => {
-                let encoding = LEGACY[usize::from(place)];
+            Kind::Legacy(index) => {
+                let encoding = LEGACY[usize::from(index)];
                 let text = encoding.decode_without_bom_handling_and_without_replacement(bytes)?;
                 let (again, _, has_unmappable) = encoding.encode(&text);
                 (!has_unmappable && *again == *bytes).then(|| text.into_owned())
@@ -250,7 +250,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_kept_for_ever() {
+    fn stored_numbers_are_stable() {
         let known = (0..=u8::MAX).filter_map(|number| {
             let encoding = Encoding::from_number(number)?;
             assert_eq!(encoding.number(), number);
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_git_takes() {
+    fn git_labels_are_accepted() {
         let name = |label: &[u8]| Encoding::from_label(label).map(Encoding::name);
         assert_eq!(name(b"UTF-16LE-BOM"), Some("UTF-16LE"));
         assert_eq!(name(b"ISO-8859-1"), Some("windows-1252"));

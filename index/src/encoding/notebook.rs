@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn code_is_in_lines_of_its_own_however_the_file_is_written() {
+    fn code_gets_its_own_lines_in_any_json_layout() {
         for json in [
             r#"{"cells":[{"source":["a = \"1\"\n","b = 2\n"],"outputs":[]}]}"#,
             r#"{"cells":[{"source":"a = \"1\"\nb = 2","outputs":[]}]}"#,
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_notebook_stays_as_it_is() {
+    fn other_json_is_not_decoded() {
         for json in ["", "{", "[]", r#"{"a": "b"}"#, r#"{"source": ["\ud800"]}"#, "source: \"a\""] {
             assert_eq!(text(json), None, "{json}");
         }

@@ -5,11 +5,11 @@
 /// lengths, NULs are closer together.
 const TEXT_PER_NUL: usize = 32;
 /// Position of the signature of a `tar` archive, which may otherwise look like text because of its files.
-const TAR_MARK: std::ops::Range<usize> = 257..262;
+const TAR_MAGIC: std::ops::Range<usize> = 257..262;
 
 /// Returns whether bytes that contain a NUL are text.
 pub(super) fn is_text(content: &[u8]) -> bool {
-    if content.get(TAR_MARK) == Some(b"ustar") {
+    if content.get(TAR_MAGIC) == Some(b"ustar") {
         return false;
     }
     let (mut text, mut nuls, mut last) = (0usize, 0usize, 1);
@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_nuls_are_in_text() {
+    fn text_may_contain_a_few_nuls() {
         let log = [&b"a line of the log\n".repeat(9)[..], &[0; 9_000], b"restarted\n"].concat();
         for text in [
             &b"const separator = \"\0\";\nexport function splitFields() {}\n"[..],
@@ -42,7 +42,7 @@ mod tests {
         }
         let mut archive = b"text of a file in an archive\n".repeat(40);
         archive[100] = 0;
-        archive[TAR_MARK].copy_from_slice(b"ustar");
+        archive[TAR_MAGIC].copy_from_slice(b"ustar");
         for binary in [&b"a\0b"[..], b"\x7fELF\0 and a long text without any other NUL", &archive] {
             assert!(!is_text(binary), "{}", binary.escape_ascii());
         }

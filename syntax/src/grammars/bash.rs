@@ -1,0 +1,70 @@
+//! Bash and other shells.
+
+use tree_sitter::Node;
+
+use super::children_in_field;
+use crate::grammar::{Cache, Grammar, Strategy};
+use crate::patterns::comments::HASH;
+use crate::patterns::{PLAIN, Syntax, line, margin};
+use crate::symbols::SymbolKind::{Function, Variable};
+use crate::symbols::rules::{Action, Children, NAME, Rule, define};
+use crate::symbols::visitor::Visitor;
+
+pub(crate) static GRAMMAR: Grammar = Grammar {
+    languages: &["Shell"],
+    dialects: &["Alpine Abuild", "Gentoo Ebuild", "Gentoo Eclass", "OpenRC runscript"],
+    parser: tree_sitter_bash::LANGUAGE,
+    strategy: Strategy::Plain,
+    rules: &[RULES],
+    fallback: &FALLBACK,
+    highlights: &[tree_sitter_bash::HIGHLIGHT_QUERY],
+    cache: Cache::new(),
+};
+
+const RULES: &[Rule] = &[
+    ("function_definition", define(Function)),
+    ("variable_assignment", Action::Handle(variable)),
+    // Its assignments only apply to one command.
+    ("command", Action::Handle(alias)),
+    ("command_substitution", Action::Local),
+    ("comment", Action::Skip),
+    ("heredoc_body", Action::Skip),
+    ("string", Action::Skip),
+];
+
+const FALLBACK: Syntax = Syntax {
+    comments: HASH,
+    name: r"([\w:.@-]+)",
+    declarations: &[
+        line(Function, r"function\s+NAME"),
+        line(Function, r"NAME\s*\(\s*\)"),
+        line(Function, r"alias\s+(?:-\w+\s+)*NAME="),
+        margin(
+            Variable,
+            r"(?:(?:export|readonly|declare|typeset)\s+(?:-\w+\s+)*)?([A-Za-z_]\w*)\+?=",
+        ),
+    ],
+    ..PLAIN
+};
+
+fn variable(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    let name = node.child_by_field_name(NAME);
+    match name.filter(|name| name.kind() == "variable_name") {
+        Some(name) if !visitor.is_local() => visitor.define_once(Variable, name, node),
+        _ => Children::Visit,
+    }
+}
+
+/// Handles `alias name='…'`.
+fn alias(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    let command = node.child_by_field_name(NAME);
+    if command.is_some_and(|command| visitor.text(command) == b"alias") {
+        for argument in children_in_field(node, "argument") {
+            let range = argument.byte_range();
+            if let Some(length) = memchr::memchr(b'=', visitor.text(argument)) {
+                visitor.add(Function, range.start..range.start + length, argument);
+            }
+        }
+    }
+    Children::Skip
+}

@@ -1,0 +1,51 @@
+//! C++.
+
+use tree_sitter::Node;
+
+use super::c::{self, aggregate};
+use super::{child_of_kind, children};
+use crate::grammar::{Cache, Grammar, Strategy};
+use crate::outline::words;
+use crate::symbols::SymbolKind;
+use crate::symbols::rules::{Action, Children, Rule, define};
+use crate::symbols::visitor::Visitor;
+
+pub(crate) static GRAMMAR: Grammar = Grammar {
+    languages: &["C++", "Cuda"],
+    dialects: &["HIP"],
+    parser: tree_sitter_cpp::LANGUAGE,
+    strategy: Strategy::BlankCpp,
+    rules: &[c::RULES, RULES],
+    fallback: &c::FALLBACK,
+    highlights: &[tree_sitter_cpp::HIGHLIGHT_QUERY, tree_sitter_c::HIGHLIGHT_QUERY],
+    cache: Cache::new(),
+};
+
+const RULES: &[Rule] = &[
+    ("class_specifier", Action::Handle(class)),
+    ("namespace_definition", define(SymbolKind::Namespace)),
+    ("alias_declaration", define(SymbolKind::Type)),
+    ("concept_definition", define(SymbolKind::Type)),
+    ("expression_statement", Action::Handle(macro_definition)),
+    ("template_parameter_list", Action::Skip),
+    ("field_initializer_list", Action::Skip),
+];
+
+/// Handles `DEFINE_bool(name, …);`.
+fn macro_definition(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    let call = child_of_kind(node, &["call_expression"]).filter(|_| !visitor.is_local());
+    let parts = call.and_then(|call| {
+        let function = call.child_by_field_name("function")?;
+        let arguments = call.child_by_field_name("arguments")?;
+        let index = words::defined_argument(visitor.text(function), false)?;
+        children(arguments).filter(Node::is_named).nth(index)
+    });
+    if let Some(name) = parts.filter(|name| name.kind() == "identifier") {
+        visitor.add(SymbolKind::Variable, name.byte_range(), node);
+    }
+    Children::Visit
+}
+
+fn class(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    aggregate(visitor, node, SymbolKind::Class)
+}

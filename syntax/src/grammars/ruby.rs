@@ -1,0 +1,122 @@
+//! Ruby.
+
+use std::ops::Range;
+
+use tree_sitter::Node;
+
+use super::children;
+use crate::grammar::{Cache, Grammar, Strategy};
+use crate::patterns::comments::Comments;
+use crate::patterns::{PLAIN, Syntax, line};
+use crate::symbols::SymbolKind::{self, Class, Constant, Function, Method, Module, Property};
+use crate::symbols::rules::{Action, Children, NAME, Rule, define};
+use crate::symbols::visitor::Visitor;
+
+pub(crate) static GRAMMAR: Grammar = Grammar {
+    languages: &["Ruby"],
+    dialects: &[],
+    parser: tree_sitter_ruby::LANGUAGE,
+    strategy: Strategy::Plain,
+    rules: &[RULES],
+    fallback: &FALLBACK,
+    highlights: &[tree_sitter_ruby::HIGHLIGHTS_QUERY],
+    cache: Cache::new(),
+};
+
+const RULES: &[Rule] = &[
+    ("class", Action::Handle(class)),
+    ("module", Action::Handle(module)),
+    ("method", define(Function)),
+    ("singleton_method", define(Method)),
+    ("alias", Action::Handle(alias)),
+    ("assignment", Action::Handle(assignment)),
+    ("call", Action::Handle(call)),
+    ("comment", Action::Skip),
+    ("string", Action::Skip),
+    ("heredoc_body", Action::Skip),
+    ("method_parameters", Action::Skip),
+];
+
+const FALLBACK: Syntax = Syntax {
+    comments: Comments { line: &["#"], block: &[("\n=begin", "\n=end")], quotes: "\"'" },
+    declarations: &[
+        line(Class, r"class\s+(?:\w+::)*NAME"),
+        line(Module, r"module\s+(?:\w+::)*NAME"),
+        line(Function, r"(?:(?:private|protected|public)\s+)?def\s+(?:\w+\.)?(\w+[?!=]?)"),
+        line(Constant, r"([A-Z]\w*)\s*=(?:[^=~>]|$)"),
+    ],
+    ..PLAIN
+};
+
+/// Methods that define attributes.
+const ACCESSORS: [&[u8]; 7] = [
+    b"attr_accessor",
+    b"attr_reader",
+    b"attr_writer",
+    b"attr",
+    b"cattr_accessor",
+    b"mattr_accessor",
+    b"class_attribute",
+];
+
+fn class(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    constant(visitor, node, Class)
+}
+
+fn module(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    constant(visitor, node, Module)
+}
+
+/// Defines the last part of a name: `B` in `class A::B`.
+fn constant(visitor: &mut Visitor<'_>, node: Node<'_>, kind: SymbolKind) -> Children {
+    let name = node.child_by_field_name(NAME);
+    let last = name.map(|name| name.child_by_field_name(NAME).unwrap_or(name));
+    match last {
+        Some(name) => visitor.define(kind, name, node),
+        None => Children::Visit,
+    }
+}
+
+fn assignment(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    match node.child_by_field_name("left") {
+        Some(left) if left.kind() == "constant" && !visitor.is_local() => {
+            visitor.define_once(Constant, left, node)
+        }
+        _ => Children::Visit,
+    }
+}
+
+/// Returns the name in `:name`, or in a bare `name`.
+fn symbol_name(node: Node<'_>) -> Range<usize> {
+    let range = node.byte_range();
+    match node.kind() {
+        "simple_symbol" => range.start + 1..range.end,
+        _ => range,
+    }
+}
+
+fn alias(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    if let Some(name) = node.child_by_field_name(NAME) {
+        visitor.add(Method, symbol_name(name), node);
+    }
+    Children::Skip
+}
+
+/// Handles `attr_accessor :a, :b` and `alias_method :a, :b`, which defines `a`.
+fn call(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    let Some(method) = node.child_by_field_name("method").filter(|_| !visitor.is_local()) else {
+        return Children::Visit;
+    };
+    let (kind, count) = match visitor.text(method) {
+        b"alias_method" => (Method, 1),
+        name if ACCESSORS.contains(&name) => (Property, usize::MAX),
+        _ => return Children::Visit,
+    };
+    let arguments = node.child_by_field_name("arguments");
+    let symbols = arguments.into_iter().flat_map(children);
+    let symbols = symbols.filter(|child| child.kind() == "simple_symbol");
+    for symbol in symbols.take(count) {
+        visitor.add(kind, symbol_name(symbol), symbol);
+    }
+    Children::Visit
+}

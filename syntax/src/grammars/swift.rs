@@ -1,0 +1,125 @@
+//! Swift.
+
+use tree_sitter::Node;
+
+use super::{children, children_in_field};
+use crate::grammar::{Cache, Grammar, Strategy};
+use crate::patterns::comments::C_WITH_TEXT_BLOCKS;
+use crate::patterns::{PLAIN, Syntax, line, member};
+use crate::symbols::SymbolKind::{
+    self, Class, Constructor, Enum, EnumMember, Function, Impl, Interface, Macro, Method, Property,
+    Struct, Type, Variable,
+};
+use crate::symbols::rules::{Action, Children, NAME, Rule, define};
+use crate::symbols::visitor::Visitor;
+
+pub(crate) static GRAMMAR: Grammar = Grammar {
+    languages: &["Swift"],
+    dialects: &[],
+    parser: tree_sitter_swift::LANGUAGE,
+    strategy: Strategy::Plain,
+    rules: &[RULES],
+    fallback: &FALLBACK,
+    highlights: &[tree_sitter_swift::HIGHLIGHTS_QUERY],
+    cache: Cache::new(),
+};
+
+const RULES: &[Rule] = &[
+    ("class_declaration", Action::Handle(class)),
+    ("protocol_declaration", define(Interface)),
+    ("function_declaration", define(Function)),
+    ("protocol_function_declaration", define(Method)),
+    ("init_declaration", Action::Handle(init)),
+    ("deinit_declaration", Action::Local),
+    ("subscript_declaration", Action::Local),
+    ("property_declaration", Action::Handle(property)),
+    ("protocol_property_declaration", Action::Handle(property)),
+    ("typealias_declaration", define(Type)),
+    ("associatedtype_declaration", define(Type)),
+    ("enum_entry", Action::Handle(enum_entry)),
+    ("macro_declaration", Action::Handle(macro_declaration)),
+    ("lambda_literal", Action::Local),
+    ("computed_property", Action::Local),
+    ("willset_didset_block", Action::Local),
+    ("import_declaration", Action::Skip),
+    ("comment", Action::Skip),
+    ("multiline_comment", Action::Skip),
+    ("line_string_literal", Action::Skip),
+];
+
+const FALLBACK: Syntax = Syntax {
+    comments: C_WITH_TEXT_BLOCKS,
+    declarations: &[
+        line(Impl, r"(?:@\w+\s+)*(?:[a-z]+\s+)*extension\s+(?:\w+\.)*NAME"),
+        line(Function, r"(?:@\w+(?:\([^)]*\))?\s+)*(?:[a-z]+(?:\(set\))?\s+)*func\s+([^\s(<]+)"),
+        line(Interface, r"(?:@\w+\s+)*(?:[a-z]+\s+)*protocol\s+NAME"),
+        line(Enum, r"(?:@\w+\s+)*(?:[a-z]+\s+)*enum\s+NAME"),
+        line(Struct, r"(?:@\w+\s+)*(?:[a-z]+\s+)*struct\s+NAME"),
+        line(Class, r"(?:@\w+\s+)*(?:[a-z]+\s+)*(?:class|actor)\s+NAME\s*[<:{]"),
+        line(Type, r"(?:[a-z]+\s+)*(?:typealias|associatedtype)\s+NAME"),
+        member(Constructor, r"(?:@\w+\s+)*(?:[a-z]+\s+)*(init)[?!]?\s*[(<]"),
+        member(Property, r"(?:@\w+(?:\([^)]*\))?\s+)*(?:[a-z]+(?:\(set\))?\s+)*(?:let|var)\s+NAME"),
+        line(Variable, r"(?:@\w+\s+)*(?:[a-z]+\s+)*(?:let|var)\s+NAME"),
+    ],
+    ..PLAIN
+};
+
+/// Handles `class`, `struct`, `enum`, `actor` and `extension`, which are the same kind of node.
+fn class(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    let Some(name) = node.child_by_field_name(NAME) else {
+        return Children::Visit;
+    };
+    let keyword = node.child_by_field_name("declaration_kind");
+    let kind = match keyword.map(|keyword| visitor.text(keyword)) {
+        Some(b"struct") => Struct,
+        Some(b"enum") => Enum,
+        Some(b"extension") => Impl,
+        _ => Class,
+    };
+    visitor.define(kind, last_identifier(name), node)
+}
+
+/// Returns `B` in `extension A.B`.
+fn last_identifier(name: Node<'_>) -> Node<'_> {
+    let identifiers = children(name).filter(|child| child.kind() == "type_identifier");
+    identifiers.last().unwrap_or(name)
+}
+
+fn init(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    match node.child_by_field_name(NAME) {
+        Some(name) => visitor.define(Constructor, name, node),
+        None => Children::VisitLocal,
+    }
+}
+
+fn property(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    if visitor.is_local() {
+        return Children::Visit;
+    }
+    let kind =
+        if visitor.container_kind().is_some_and(SymbolKind::is_type) { Property } else { Variable };
+    for pattern in children_in_field(node, NAME) {
+        let name = pattern.child_by_field_name("bound_identifier");
+        let name =
+            name.or_else(|| children(pattern).find(|child| child.kind() == "simple_identifier"));
+        if let Some(name) = name {
+            visitor.add(kind, name.byte_range(), node);
+        }
+    }
+    Children::Visit
+}
+
+/// Handles `case a, b(Int)`.
+fn enum_entry(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    for name in children_in_field(node, NAME) {
+        visitor.add(EnumMember, name.byte_range(), node);
+    }
+    Children::Visit
+}
+
+fn macro_declaration(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    match children(node).find(|child| child.kind() == "simple_identifier") {
+        Some(name) => visitor.define(Macro, name, node),
+        None => Children::Visit,
+    }
+}

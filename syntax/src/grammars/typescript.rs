@@ -1,0 +1,95 @@
+//! TypeScript, with and without JSX.
+
+use tree_sitter::Node;
+
+use super::children;
+use super::javascript::{self, field, unquoted};
+use crate::grammar::{Cache, Grammar, Strategy};
+use crate::symbols::SymbolKind;
+use crate::symbols::rules::{Action, Children, NAME, Rule, define};
+use crate::symbols::visitor::Visitor;
+
+pub(crate) static GRAMMAR: Grammar = Grammar {
+    languages: &["TypeScript"],
+    dialects: &[],
+    parser: tree_sitter_typescript::LANGUAGE_TYPESCRIPT,
+    strategy: Strategy::Plain,
+    rules: &[javascript::SHARED_RULES, RULES],
+    fallback: &javascript::FALLBACK,
+    highlights: &[
+        tree_sitter_typescript::HIGHLIGHTS_QUERY,
+        tree_sitter_javascript::HIGHLIGHT_QUERY,
+    ],
+    cache: Cache::new(),
+};
+
+pub(crate) static TSX: Grammar = Grammar {
+    languages: &["TSX"],
+    dialects: &[],
+    parser: tree_sitter_typescript::LANGUAGE_TSX,
+    strategy: Strategy::Plain,
+    rules: &[javascript::SHARED_RULES, RULES],
+    fallback: &javascript::FALLBACK,
+    highlights: &[
+        tree_sitter_typescript::HIGHLIGHTS_QUERY,
+        tree_sitter_javascript::HIGHLIGHT_QUERY,
+    ],
+    cache: Cache::new(),
+};
+
+const RULES: &[Rule] = &[
+    ("function_signature", define(SymbolKind::Function)),
+    ("abstract_class_declaration", define(SymbolKind::Class)),
+    ("interface_declaration", define(SymbolKind::Interface)),
+    ("type_alias_declaration", define(SymbolKind::Type)),
+    ("enum_declaration", define(SymbolKind::Enum)),
+    ("enum_assignment", define(SymbolKind::EnumMember)),
+    ("enum_body", Action::Handle(enum_body)),
+    ("internal_module", Action::Handle(namespace)),
+    ("module", Action::Handle(namespace)),
+    ("method_signature", Action::Handle(signature)),
+    ("abstract_method_signature", define(SymbolKind::Method)),
+    ("property_signature", Action::Handle(property)),
+    ("public_field_definition", Action::Handle(field)),
+];
+
+fn enum_body(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    for name in
+        children(node).filter(|child| matches!(child.kind(), "property_identifier" | "string"))
+    {
+        visitor.add(SymbolKind::EnumMember, unquoted(name).byte_range(), name);
+    }
+    Children::Visit
+}
+
+/// Handles `namespace A.B { }` and `declare module "name" { }`.
+fn namespace(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    match node.child_by_field_name(NAME) {
+        Some(name) => visitor.define(SymbolKind::Namespace, unquoted(name), node),
+        None => Children::Visit,
+    }
+}
+
+/// Whether the node is in a named type. Members of other types are not definitions.
+fn is_in_type(visitor: &Visitor<'_>) -> bool {
+    visitor.container_kind().is_some_and(SymbolKind::is_type)
+}
+
+fn signature(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    match node.child_by_field_name(NAME) {
+        Some(name) if is_in_type(visitor) => {
+            visitor.define(SymbolKind::Method, unquoted(name), node)
+        }
+        _ => Children::Visit,
+    }
+}
+
+fn property(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
+    match node.child_by_field_name(NAME) {
+        Some(name) if is_in_type(visitor) => {
+            visitor.add(SymbolKind::Property, unquoted(name).byte_range(), node);
+            Children::Visit
+        }
+        _ => Children::Visit,
+    }
+}

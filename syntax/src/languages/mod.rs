@@ -1,0 +1,121 @@
+//! Detects languages by the rules of GitHub's linguist, and recognizes vendored and generated files, documentation and
+//! tests.
+//!
+//! The tables in `data/` are generated from linguist's definitions (see `data/generate.py`). Linguist's last step, a
+//! Bayesian classifier, is omitted. If the other steps leave several languages, the most common one is chosen.
+
+mod detect;
+mod generated;
+mod heuristics;
+mod modeline;
+mod paths;
+mod shebang;
+mod table;
+
+pub use detect::detect;
+pub use generated::is_generated;
+pub use paths::{is_documentation, is_example, is_test, is_vendored};
+
+use table::{Entry, TABLE};
+
+/// A language in linguist's list.
+///
+/// The number inside is valid only within one build, so store [`Language::name`] instead.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct Language(u16);
+
+/// Linguist's type of a language.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum LanguageType {
+    Programming,
+    /// Includes style sheets.
+    Markup,
+    Data,
+    Prose,
+}
+
+impl Language {
+    /// Finds a language by name or alias, ignoring case: `C++`, `c++` and `cpp` are the same. Spaces and dashes are
+    /// equivalent, as in linguist: `Visual Basic .NET`, `visual-basic-.net`.
+    #[must_use]
+    pub fn from_name(name: &str) -> Option<Self> {
+        TABLE.by_name.get(&table::folded(name)).copied()
+    }
+
+    /// Returns all languages, sorted by name.
+    pub fn all() -> impl ExactSizeIterator<Item = Self> + DoubleEndedIterator {
+        (0..TABLE.entries.len()).map(|index| Self(u16::try_from(index).unwrap_or(u16::MAX)))
+    }
+
+    /// Returns linguist's name, such as `C++`.
+    #[inline]
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        self.entry().map_or("", |entry| entry.name)
+    }
+
+    /// Returns other names that [`Language::from_name`] accepts, such as `cpp`.
+    #[must_use]
+    pub fn aliases(self) -> &'static [&'static str] {
+        self.entry().map_or(&[], |entry| &entry.aliases)
+    }
+
+    /// Returns the language under which linguist counts this one, usually itself. For TSX, it is TypeScript.
+    #[must_use]
+    pub fn group(self) -> Self {
+        self.entry()
+            .filter(|entry| !entry.group.is_empty())
+            .and_then(|entry| Self::from_name(entry.group))
+            .unwrap_or(self)
+    }
+
+    /// Returns whether a search for this language finds files in `other`: the same language, or one that linguist
+    /// counts under it. TypeScript includes TSX, but not the other way round.
+    #[must_use]
+    pub fn includes(self, other: Self) -> bool {
+        self == other || self == other.group()
+    }
+
+    #[inline]
+    #[must_use]
+    pub fn language_type(self) -> LanguageType {
+        self.entry().map_or(LanguageType::Data, |entry| entry.language_type)
+    }
+
+    /// Returns up to five similar names, the nearest first, to correct a misspelled one.
+    #[must_use]
+    pub fn nearest(name: &str) -> Vec<&'static str> {
+        table::nearest(name)
+    }
+
+    pub(crate) fn index(self) -> usize {
+        usize::from(self.0)
+    }
+
+    #[inline]
+    fn entry(self) -> Option<&'static Entry> {
+        TABLE.entries.get(usize::from(self.0))
+    }
+}
+
+impl std::fmt::Debug for Language {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl std::fmt::Display for Language {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+/// Returns the part of `path` after its last slash.
+#[inline]
+#[must_use]
+pub fn base_name(path: &[u8]) -> &[u8] {
+    memchr::memrchr(b'/', path).map_or(path, |slash| &path[slash + 1..])
+}
+
+#[cfg(test)]
+mod tests;

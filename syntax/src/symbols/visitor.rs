@@ -1,0 +1,258 @@
+//! Collects symbols by walking through a syntax tree.
+
+use std::collections::{HashMap, HashSet};
+use std::ops::{ControlFlow, Range};
+
+use tree_sitter::{Node, Tree};
+
+use super::rules::{Action, Children, Table};
+use super::{Symbol, SymbolKind, SymbolList};
+
+/// Number of nodes between two calls of `checkpoint`.
+pub(crate) const NODES_BETWEEN_CHECKS: u32 = 4096;
+
+pub(crate) struct Visitor<'a> {
+    content: &'a [u8],
+    symbols: Vec<Symbol>,
+    max_symbols: usize,
+    truncated: bool,
+    scopes: Vec<Scope>,
+    seen: HashSet<(Option<u32>, &'a [u8])>,
+    types: HashMap<&'a [u8], u32>,
+}
+
+/// The context of the descendants of the node at `depth`.
+#[derive(Clone, Copy, Default)]
+struct Scope {
+    depth: u32,
+    container: Option<u32>,
+    local: bool,
+}
+
+/// Walks through `tree`, the syntax tree of `content`. `checkpoint` is called regularly and can stop the walk.
+pub(crate) fn visit(
+    tree: &Tree,
+    content: &[u8],
+    table: &Table,
+    max_symbols: usize,
+    mut checkpoint: impl FnMut() -> ControlFlow<()>,
+) -> ControlFlow<(), SymbolList> {
+    let mut visitor = Visitor {
+        content,
+        symbols: Vec::new(),
+        max_symbols,
+        truncated: false,
+        scopes: vec![Scope::default()],
+        seen: HashSet::new(),
+        types: HashMap::new(),
+    };
+    let mut cursor = tree.walk();
+    let mut depth = 0;
+    let mut nodes = 0u32;
+    'walk: while !visitor.truncated {
+        nodes += 1;
+        if nodes.is_multiple_of(NODES_BETWEEN_CHECKS) {
+            checkpoint()?;
+        }
+        let next = visitor.node(table, cursor.node());
+        if visitor.enter(next, depth) && cursor.goto_first_child() {
+            depth += 1;
+            continue;
+        }
+        visitor.leave(depth);
+        while !cursor.goto_next_sibling() {
+            if !cursor.goto_parent() {
+                break 'walk;
+            }
+            depth -= 1;
+            visitor.leave(depth);
+        }
+    }
+    ControlFlow::Continue(SymbolList { symbols: visitor.symbols, truncated: visitor.truncated })
+}
+
+impl<'a> Visitor<'a> {
+    fn node(&mut self, table: &Table, node: Node<'_>) -> Children {
+        match table.action(node) {
+            Action::Visit => Children::Visit,
+            Action::Local => Children::VisitLocal,
+            Action::Skip => Children::Skip,
+            Action::Define(kind, field) => self.define_field(kind, field, node),
+            Action::DefineGlobal(kind, field) => {
+                if self.is_local() {
+                    Children::Visit
+                } else {
+                    self.define_field(kind, field, node)
+                }
+            }
+            Action::Handle(handler) => handler(self, node),
+        }
+    }
+
+    fn define_field(&mut self, kind: SymbolKind, field: &str, node: Node<'_>) -> Children {
+        match node.child_by_field_name(field) {
+            Some(name) => self.define(kind, name, node),
+            None if kind.is_callable() => Children::VisitLocal,
+            None => Children::Visit,
+        }
+    }
+
+    /// Opens the scope for the children of a node at `depth`. Returns false to skip them.
+    fn enter(&mut self, next: Children, depth: u32) -> bool {
+        let mut scope = self.scope();
+        scope.depth = depth;
+        match next {
+            Children::Skip => return false,
+            Children::Visit => return true,
+            Children::VisitLocal => scope.local = true,
+            Children::VisitIn(symbol) => {
+                let kind = self.symbols.get(symbol as usize).map(|symbol| symbol.kind);
+                scope.local = kind.is_some_and(SymbolKind::is_callable);
+                scope.container = Some(symbol);
+            }
+        }
+        self.scopes.push(scope);
+        true
+    }
+
+    fn leave(&mut self, depth: u32) {
+        if self.scopes.len() > 1 && self.scope().depth == depth {
+            self.scopes.pop();
+        }
+    }
+
+    fn scope(&self) -> Scope {
+        self.scopes.last().copied().unwrap_or_default()
+    }
+
+    /// Whether the node is in a function, where variables are local.
+    pub(crate) fn is_local(&self) -> bool {
+        self.scope().local
+    }
+
+    pub(crate) fn container(&self) -> Option<u32> {
+        self.scope().container
+    }
+
+    pub(crate) fn container_kind(&self) -> Option<SymbolKind> {
+        let index = self.container()? as usize;
+        self.symbols.get(index).map(|symbol| symbol.kind)
+    }
+
+    pub(crate) fn enclosing_type(&self) -> Option<u32> {
+        let is_type = |index: &u32| {
+            let symbol = self.symbols.get(*index as usize);
+            symbol.is_some_and(|symbol| symbol.kind.is_type())
+        };
+        let mut containers = self.scopes.iter().rev().filter_map(|scope| scope.container);
+        containers.find(is_type)
+    }
+
+    pub(crate) fn text(&self, node: Node<'_>) -> &'a [u8] {
+        self.content.get(node.byte_range()).unwrap_or_default()
+    }
+
+    pub(crate) fn name(&self, symbol: u32) -> &'a [u8] {
+        self.symbols
+            .get(symbol as usize)
+            .and_then(|symbol| self.content.get(bytes(&symbol.name)))
+            .unwrap_or_default()
+    }
+
+    /// Adds a definition with the name in the node `name`. Definitions inside become its members.
+    pub(crate) fn define(
+        &mut self,
+        kind: SymbolKind,
+        name: Node<'_>,
+        extent: Node<'_>,
+    ) -> Children {
+        match self.add(kind, name.byte_range(), extent) {
+            Some(symbol) => Children::VisitIn(symbol),
+            None if kind.is_callable() => Children::VisitLocal,
+            None => Children::Visit,
+        }
+    }
+
+    /// Like [`Self::define`], but only once for each name and container.
+    pub(crate) fn define_once(
+        &mut self,
+        kind: SymbolKind,
+        name: Node<'_>,
+        extent: Node<'_>,
+    ) -> Children {
+        if self.seen.insert((self.container(), self.text(name))) {
+            self.define(kind, name, extent)
+        } else {
+            Children::Visit
+        }
+    }
+
+    /// Adds a symbol to the current container. Returns `None` beyond the limit, and for the names `_` and empty, which
+    /// error recovery can produce.
+    pub(crate) fn add(
+        &mut self,
+        kind: SymbolKind,
+        name: Range<usize>,
+        extent: Node<'_>,
+    ) -> Option<u32> {
+        self.add_to(self.container(), kind, name, extent)
+    }
+
+    pub(crate) fn add_to(
+        &mut self,
+        container: Option<u32>,
+        kind: SymbolKind,
+        name: Range<usize>,
+        extent: Node<'_>,
+    ) -> Option<u32> {
+        let text = self.content.get(name.clone())?;
+        if text.is_empty() || text == b"_" {
+            return None;
+        }
+        if self.symbols.len() >= self.max_symbols {
+            self.truncated = true;
+            return None;
+        }
+        let owner = container.and_then(|index| self.symbols.get(index as usize));
+        let kind = match kind {
+            SymbolKind::Function if owner.is_some_and(|owner| owner.kind.is_type()) => {
+                SymbolKind::Method
+            }
+            kind => kind,
+        };
+        let index = u32::try_from(self.symbols.len()).ok()?;
+        self.symbols.push(Symbol {
+            name: range(name)?,
+            kind,
+            container,
+            extent: range(extent.byte_range())?,
+        });
+        if kind.is_type() {
+            self.types.insert(text, index);
+        }
+        Some(index)
+    }
+
+    /// Returns the type to which a definition outside of it belongs. If the file does not define the type, adds a
+    /// symbol of kind [`SymbolKind::Impl`] for it once.
+    pub(crate) fn type_of(&mut self, name: Node<'_>, extent: Node<'_>) -> Option<u32> {
+        match self.types.get(self.text(name)) {
+            Some(&index) => Some(index),
+            None => {
+                let is_namespace =
+                    |kind| matches!(kind, SymbolKind::Namespace | SymbolKind::Module);
+                let container =
+                    self.container().filter(|_| self.container_kind().is_some_and(is_namespace));
+                self.add_to(container, SymbolKind::Impl, name.byte_range(), extent)
+            }
+        }
+    }
+}
+
+pub(crate) fn bytes(range: &Range<u32>) -> Range<usize> {
+    range.start as usize..range.end as usize
+}
+
+fn range(range: Range<usize>) -> Option<Range<u32>> {
+    Some(u32::try_from(range.start).ok()?..u32::try_from(range.end).ok()?)
+}
