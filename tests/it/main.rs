@@ -31,6 +31,7 @@ mod http;
 mod line_ends;
 mod listeners;
 mod mcp;
+mod mcp_answers;
 mod odd_names;
 mod one_server;
 mod parts;

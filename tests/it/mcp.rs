@@ -16,7 +16,7 @@ use tokio::runtime::Runtime;
 use crate::access::{ADMINISTRATOR, Guarded};
 use crate::harness::{Git, Request, Server, ServerOptions};
 
-struct Agent {
+pub struct Agent {
     runtime: Runtime,
     client: RunningService<RoleClient, ()>,
     _command: Option<Child>,
@@ -24,7 +24,7 @@ struct Agent {
 
 impl Agent {
     /// Connects over HTTP, with or without a token.
-    fn over_http(server: &Server, token: Option<&str>) -> Self {
+    pub fn over_http(server: &Server, token: Option<&str>) -> Self {
         let runtime = Runtime::new().unwrap();
         let config = StreamableHttpClientTransportConfig::with_uri(format!("{}/mcp", server.url()));
         let config = match token {
@@ -51,7 +51,7 @@ impl Agent {
     }
 
     /// Calls a tool, and returns its text or its error.
-    fn call(&self, tool: &str, arguments: &Value) -> Result<String, String> {
+    pub fn call(&self, tool: &str, arguments: &Value) -> Result<String, String> {
         let arguments = arguments.as_object().unwrap().clone();
         let request = CallToolRequestParams::new(tool.to_owned()).with_arguments(arguments);
         let result = self.runtime.block_on(self.client.call_tool(request)).unwrap();
@@ -61,7 +61,7 @@ impl Agent {
     }
 
     /// Calls a tool and follows its cursors to the end.
-    fn call_to_the_end(&self, tool: &str, arguments: &Value) -> Vec<String> {
+    pub fn call_to_the_end(&self, tool: &str, arguments: &Value) -> Vec<String> {
         let mut arguments = arguments.clone();
         let mut answers = Vec::new();
         loop {
@@ -80,7 +80,7 @@ impl Agent {
 }
 
 /// Converts answers that are grouped by file into the lines that `aeterna search` prints into a pipe.
-fn plain(answers: &[String]) -> Vec<String> {
+pub fn plain(answers: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     for answer in answers {
         let mut title = "";
@@ -120,6 +120,15 @@ fn both_transports_answer_as_the_command_line_does() {
         let names: Vec<&str> = tools.iter().map(|tool| tool.name.as_ref()).collect();
         assert_eq!(names, ["search", "read", "list", "definitions", "references"]);
 
+        // Three bytes per token leave a margin: English text has about four.
+        let definitions = serde_json::to_string(&tools).unwrap();
+        assert!(definitions.len() / 3 < 2_000, "{} bytes", definitions.len());
+        for fact in
+            ["part of a name", "phrase", "needs no escape", "branches and tags", "is complete"]
+        {
+            assert!(definitions.contains(fact), "{fact}");
+        }
+
         let found = agent.call("search", &json!({"query": "main lang:rust"})).unwrap();
         let expected = server.cli(&["search", "main lang:rust"]).stdout;
         assert_eq!(plain(&[found]), expected.lines().collect::<Vec<_>>());
@@ -142,7 +151,7 @@ fn both_transports_answer_as_the_command_line_does() {
         assert!(similar.starts_with("owner/shop:src/main.rs\n"), "{similar}");
         assert!(similar.contains("9:struct Parser;"), "{similar}");
         assert!(similar.ends_with("Note: no definition is named exactly Pars"), "{similar}");
-        assert_eq!(named("references", "parse"), "owner/shop:src/main.rs\n4:    parse();");
+        assert_eq!(named("references", "parse"), "owner/shop:src/main.rs\nin main 3-5\n4:parse();");
         assert_eq!(named("references", "pars"), "Nothing found.");
     }
 }
@@ -332,7 +341,7 @@ fn agents_have_the_permissions_of_their_token() {
         ] {
             let found = agent.call(tool, &arguments).unwrap();
             assert!(
-                !found.contains("owner/secret:b.rs") && !found.contains("classified\n"),
+                !found.contains("b.rs") && !found.contains("classified\n"),
                 "{tool}: {found}"
             );
         }

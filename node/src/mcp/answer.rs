@@ -4,38 +4,46 @@ use std::collections::HashSet;
 
 use super::cursor::Cursor;
 
-/// Size of an answer where the agent does not say one.
+/// Default size of an answer.
 pub const DEFAULT_TOKENS: u64 = 4_000;
-/// Smallest size.
 pub const MIN_TOKENS: u64 = 400;
-/// Largest size: clients cut off what is much longer.
+/// Clients truncate much longer answers.
 pub const MAX_TOKENS: u64 = 20_000;
 /// Tokenizers make one token of three to four bytes of code.
 pub const BYTES_PER_TOKEN: usize = 3;
 
-/// Bytes that are kept for the sentence that ends a cut answer.
+/// Bytes reserved for the sentence that ends a cut answer.
 const ENDING: usize = 200;
-/// Bytes of all notes at most.
+/// Limit on the bytes of all notes.
 const NOTES: usize = 500;
-/// Bytes around each of them.
+/// Bytes of punctuation around a note.
 const NOTE: usize = 8;
 
-/// A file, or something else that has a title, with what is shown of it.
+/// The rows of a file or folder, below a title such as `owner/name:path`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group<R> {
-    /// Such as `owner/name:path`.
     pub title: String,
-    /// Its rows.
     pub rows: R,
 }
 
 /// A line below a title.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// Number of the line in its file, for lines that are shown once however many results they belong to.
+    /// Number of the line in its file. Such a row is shown once, however many results it belongs to.
     pub line: Option<u32>,
-    /// The whole row.
     pub text: String,
+    /// Heading that names the enclosing definition. Adjacent rows share it.
+    pub scope: Option<String>,
+}
+
+impl Row {
+    pub fn plain(text: String) -> Self {
+        Self { line: None, text, scope: None }
+    }
+
+    pub fn numbered(line: u32, text: String) -> Self {
+        Self { line: Some(line), text, scope: None }
+    }
 }
 
 /// An answer that is being written.
@@ -45,49 +53,55 @@ pub struct Answer {
     limit: usize,
     /// Title of the last group.
     title: Option<String>,
-    /// Lines that were shown below it.
+    /// Lines that were shown below that title.
     lines: HashSet<u32>,
     notes: Vec<String>,
 }
 
 impl Answer {
-    /// An answer of so many tokens at most.
+    /// Starts an answer of at most this many tokens.
     pub fn new(tokens: u64) -> Self {
         let tokens = usize::try_from(tokens).unwrap_or(usize::MAX);
         let limit = tokens.saturating_mul(BYTES_PER_TOKEN).saturating_sub(ENDING);
         Self { text: String::new(), limit, title: None, lines: HashSet::new(), notes: Vec::new() }
     }
 
-    /// Adds a group, without the rows that an earlier answer had. Returns the number of the first row for which there
-    /// is no room; `None` when all have been added. The first row of an answer is always added.
+    /// Adds a group without its first `skipped` rows. Returns the index of the first row that does not fit, or `None`
+    /// if all do. The first row of an answer always fits.
     pub fn add(
         &mut self,
-        group: Group<impl Iterator<Item = Row>>,
-        earlier: usize,
+        group: Group<impl IntoIterator<Item = Row>>,
+        skipped: usize,
     ) -> Option<usize> {
         let is_new = self.title.as_ref() != Some(&group.title);
         let mut heading = if is_new { format!("{}\n", group.title) } else { String::new() };
         if is_new {
             self.lines.clear();
         }
-        let mut is_bare = earlier == 0;
-        for (number, row) in group.rows.enumerate().skip(earlier) {
-            is_bare = false;
+        let mut has_no_rows = skipped == 0;
+        let mut scope = None;
+        for (index, row) in group.rows.into_iter().enumerate().skip(skipped) {
+            has_no_rows = false;
             if row.line.is_some_and(|line| self.lines.contains(&line)) {
                 continue;
             }
+            if let Some(new) = row.scope.filter(|new| scope.as_ref() != Some(new)) {
+                heading.push_str(&new);
+                heading.push('\n');
+                scope = Some(new);
+            }
             if !self.has_room(heading.len() + row.text.len() + 1) {
-                return Some(number);
+                return Some(index);
             }
             self.text.push_str(&std::mem::take(&mut heading));
             self.text.push_str(&row.text);
             self.text.push('\n');
             self.lines.extend(row.line);
         }
-        if is_bare && !self.has_room(heading.len()) {
+        if has_no_rows && !self.has_room(heading.len()) {
             return Some(0);
         }
-        if is_bare {
+        if has_no_rows {
             self.text.push_str(&heading);
         }
         self.title = Some(group.title);
@@ -99,24 +113,32 @@ impl Answer {
         self.text.is_empty() || self.text.len() + notes + bytes <= self.limit
     }
 
-    /// Adds something that the agent has to know, once.
+    /// Adds a note to the end of the answer, unless it is there already.
     pub fn note(&mut self, note: String) {
         if !self.notes.contains(&note) {
             self.notes.push(note);
         }
     }
 
-    /// The text, where everything was shown.
+    /// Notes why results may be missing. Such notes come first, so that truncation cannot remove them all.
+    pub fn gap(&mut self, reason: String) {
+        let note = format!("incomplete: {reason}");
+        if !self.notes.contains(&note) {
+            self.notes.insert(0, note);
+        }
+    }
+
+    /// Returns the text of an answer that has all results.
     pub fn whole(self) -> String {
-        self.ended("")
+        self.finish("")
     }
 
-    /// The text, where more is there: `shown` says how much of it this is.
+    /// Returns the text of an answer that is full. `shown` says how much of the results it has.
     pub fn cut(self, shown: &str, next: Cursor) -> String {
-        self.ended(&format!("{shown}. For the rest, repeat the call with cursor {next}\n"))
+        self.finish(&format!("{shown}. For the rest, repeat the call with cursor {next}\n"))
     }
 
-    fn ended(mut self, ending: &str) -> String {
+    fn finish(mut self, ending: &str) -> String {
         if self.text.is_empty() {
             self.text.push_str("Nothing found.\n");
         }
@@ -144,7 +166,7 @@ mod tests {
     use super::*;
 
     fn group(title: &str, rows: &[(u32, &str)]) -> Group<std::vec::IntoIter<Row>> {
-        let row = |(line, text): &(u32, &str)| Row { line: Some(*line), text: (*text).to_owned() };
+        let row = |(line, text): &(u32, &str)| Row::numbered(*line, (*text).to_owned());
         Group {
             title: title.to_owned(),
             rows: rows.iter().map(row).collect::<Vec<_>>().into_iter(),
@@ -165,14 +187,19 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_answer_keeps_its_size_and_goes_on_where_it_ended() {
+    fn a_cut_answer_keeps_its_size_and_continues_where_it_ended() {
         let rows: Vec<(u32, &str)> = (0..1000).map(|line| (line, "some text")).collect();
         let (mut earlier, mut answers, mut shown) = (0, 0, 0);
         loop {
             let mut answer = Answer::new(MIN_TOKENS);
             answer.note("x".repeat(2 * NOTES));
             let next = answer.add(group("title", &rows), earlier);
-            let cursor = Cursor { results: 0, rows: next.unwrap_or_default(), digest: u32::MAX };
+            let cursor = Cursor {
+                results: 0,
+                rows: next.unwrap_or_default(),
+                digest: u32::MAX,
+                is_for_one_file: true,
+            };
             let text = match next {
                 Some(_) => answer.cut("1 of at least 100000 files", cursor),
                 None => answer.whole(),
@@ -195,7 +222,7 @@ mod tests {
         let mut answer = Answer::new(MIN_TOKENS);
         let rows = answer.add(group("title", &rows), 0).unwrap();
         answer.note("x".repeat(2 * NOTES));
-        let cursor = Cursor { results: 100_000, rows, digest: u32::MAX };
+        let cursor = Cursor { results: 100_000, rows, digest: u32::MAX, is_for_one_file: true };
         let text = answer.cut("100000 of at least 100000 results so far", cursor);
         assert!(text.len() <= MIN_TOKENS as usize * BYTES_PER_TOKEN, "{}", text.len());
         assert!(text.contains("Note: xxxxxxxxxx"), "{text}");

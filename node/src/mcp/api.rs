@@ -20,14 +20,16 @@ pub enum Call {
     /// A search.
     Search(Box<SearchParameters>),
     /// The content of a file.
-    File(Place),
+    File(Location),
     /// The entries of a folder.
-    Folder(Place),
+    Folder(Location),
+    /// The files of a repository that are not in the index.
+    NotIndexed(String),
 }
 
 /// A path in a repository.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct Location {
     /// Name of the repository.
     pub repository: String,
     /// Path from its root; empty for the root.
@@ -41,18 +43,20 @@ impl Call {
     pub fn segments(&self) -> Vec<&str> {
         match self {
             Self::Search(_) => vec!["api", "v1", "search"],
-            Self::File(place) => vec!["api", "v1", "repos", &place.repository, "file"],
-            Self::Folder(place) => vec!["api", "v1", "repos", &place.repository, "tree"],
+            Self::File(location) => vec!["api", "v1", "repos", &location.repository, "file"],
+            Self::Folder(location) => vec!["api", "v1", "repos", &location.repository, "tree"],
+            Self::NotIndexed(repository) => vec!["api", "v1", "repos", repository, "not-indexed"],
         }
     }
 
-    /// The parameters behind the `?`.
+    /// The parameters of the URL.
     pub fn parameters(&self) -> Vec<(&'static str, &str)> {
         match self {
             Self::Search(_) => Vec::new(),
-            Self::File(place) | Self::Folder(place) => {
-                let revision = place.revision.iter().map(|revision| ("rev", revision.as_str()));
-                [("path", place.path.as_str())].into_iter().chain(revision).collect()
+            Self::NotIndexed(_) => vec![("limit", "1000")],
+            Self::File(location) | Self::Folder(location) => {
+                let revision = location.revision.iter().map(|revision| ("rev", revision.as_str()));
+                [("path", location.path.as_str())].into_iter().chain(revision).collect()
             }
         }
     }
@@ -61,12 +65,12 @@ impl Call {
     pub fn body(&self) -> Option<Vec<u8>> {
         match self {
             Self::Search(parameters) => Some(json(parameters)),
-            Self::File(_) | Self::Folder(_) => None,
+            Self::File(_) | Self::Folder(_) | Self::NotIndexed(_) => None,
         }
     }
 }
 
-/// Why a tool has no answer, in words for the agent.
+/// The error of a tool, as the agent reads it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure(pub String);
 
@@ -77,7 +81,7 @@ impl fmt::Display for Failure {
 }
 
 impl Failure {
-    /// An error of the API. `query` is what it searched for, if it did.
+    /// Converts an error of the API. `query` is given for the error of a search.
     pub fn of_problem(problem: &ProblemBody, query: Option<&str>) -> Self {
         let mut text = problem.detail.clone();
         if let (Some(span), Some(query)) = (problem.position, query) {
@@ -109,7 +113,7 @@ mod tests {
     use crate::api::search::Span;
 
     #[test]
-    fn an_error_names_the_place_and_the_rewrite() {
+    fn an_error_names_the_position_and_the_rewrite() {
         let problem = ProblemBody {
             detail: "`rustt` is no language".to_owned(),
             position: Some(Span { start: 9, end: 14 }),

@@ -11,20 +11,26 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::api::Failure;
 
-/// A place in what a tool lists.
+/// First character of a cursor for one file.
+const ONE_FILE: &str = "f";
+
+/// A position in the output of a tool.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cursor {
-    /// Results that were shown whole.
+    /// Number of results to skip.
     pub results: usize,
-    /// Rows of the next one that were shown.
+    /// Number of rows to skip in the next result.
     pub rows: usize,
-    /// What was asked and shown, as [`Passed`] has it.
+    /// [`Digest`] of the request and of the skipped results.
     pub digest: u32,
+    /// Whether the output ends after the next result.
+    pub is_for_one_file: bool,
 }
 
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}.{:08x}", self.results, self.rows, self.digest)
+        let prefix = if self.is_for_one_file { ONE_FILE } else { "" };
+        write!(f, "{prefix}{}.{}.{:08x}", self.results, self.rows, self.digest)
     }
 }
 
@@ -32,19 +38,22 @@ impl FromStr for Cursor {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        let mut parts = text.split('.');
+        let is_for_one_file = text.starts_with(ONE_FILE);
+        let mut parts = text.strip_prefix(ONE_FILE).unwrap_or(text).split('.');
         let mut next = || parts.next().unwrap_or_default();
         let (results, rows, digest) = (next().parse(), next().parse(), next());
         match (results, rows, u32::from_str_radix(digest, 16), parts.next()) {
-            (Ok(results), Ok(rows), Ok(digest), None) => Ok(Self { results, rows, digest }),
+            (Ok(results), Ok(rows), Ok(digest), None) => {
+                Ok(Self { results, rows, digest, is_for_one_file })
+            }
             _ => Err(Failure(format!(
-                "`{text}` is no cursor: copy it from the end of the answer before, or leave it out"
+                "`{text}` is no cursor: copy it from the previous answer, or leave it out"
             ))),
         }
     }
 }
 
-/// The error of a cursor whose answer would be another one today.
+/// Returns the error for a cursor whose digest does not match.
 pub fn outdated() -> Failure {
     Failure(
         "the results have changed since this cursor was made, or the other arguments are not the same: \
@@ -53,20 +62,19 @@ pub fn outdated() -> Failure {
     )
 }
 
-/// A hash of what was asked and of each thing that was shown.
+/// A running hash of a request and its results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Passed(u64);
+pub struct Digest(u64);
 
-impl Passed {
-    /// Adds one thing, which texts tell from others.
-    pub fn add(&mut self, texts: &[&str]) {
-        for text in texts {
-            self.0 = xxh3_64_with_seed(text.as_bytes(), self.0.rotate_left(1));
-        }
+impl Digest {
+    /// Returns the hash with these texts added.
+    pub fn with(self, texts: &[&str]) -> Self {
+        let add = |hash: u64, text: &&str| xxh3_64_with_seed(text.as_bytes(), hash.rotate_left(1));
+        Self(texts.iter().fold(self.0, add))
     }
 
-    /// What a cursor has of it.
-    pub fn digest(self) -> u32 {
+    /// Returns the bits that a cursor stores.
+    pub fn short(self) -> u32 {
         self.0 as u32
     }
 }
@@ -76,22 +84,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cursors_come_back_and_others_are_refused() {
-        let cursor = Cursor { results: 37, rows: 2, digest: 0xab };
-        assert_eq!(cursor.to_string(), "37.2.000000ab");
-        assert_eq!("37.2.000000ab".parse(), Ok(cursor));
-        for bad in ["", "1", "1.2", "1.2.x", "-1.2.3", "1.2.3.4", "99999999999999999999.0.0"] {
+    fn cursors_are_parsed_and_other_texts_are_refused() {
+        let cursor = Cursor { results: 37, rows: 2, digest: 0xab, is_for_one_file: false };
+        let of_file = Cursor { is_for_one_file: true, ..cursor };
+        for (cursor, text) in [(cursor, "37.2.000000ab"), (of_file, "f37.2.000000ab")] {
+            assert_eq!(cursor.to_string(), text);
+            assert_eq!(text.parse(), Ok(cursor));
+        }
+        for bad in ["", "1", "1.2", "1.2.x", "-1.2.3", "1.2.3.4", "99999999999999999999.0.0", "f"] {
             assert!(bad.parse::<Cursor>().is_err(), "{bad}");
         }
     }
 
     #[test]
     fn the_digest_depends_on_everything_and_its_order() {
-        let of = |texts: &[&str]| {
-            let mut passed = Passed::default();
-            passed.add(texts);
-            passed.digest()
-        };
+        let of = |texts: &[&str]| Digest::default().with(texts).short();
         assert_eq!(of(&["a", "b"]), of(&["a", "b"]));
         for other in [&["b", "a"][..], &["ab"], &["a"], &["a", "b", ""]] {
             assert_ne!(of(&["a", "b"]), of(other), "{other:?}");

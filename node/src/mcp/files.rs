@@ -1,79 +1,76 @@
 //! The tools that read files and folders.
 
+use aeterna_index::query::quoted;
+
 use super::answer::{Answer, Group, Row};
-use super::api::{Api, Call, Failure, Place, ask};
-use super::cursor::{Cursor, Passed, outdated};
-use super::names::quoted;
-use super::rows::one_line;
+use super::api::{Api, Call, Failure, Location, ask};
+use super::cursor::{Cursor, Digest, outdated};
+use super::rows::{one_line, pieces};
 use crate::api::repos::{File, Tree};
 
-/// Bytes of a line in one row; what is longer goes on in the next.
-const ROW_BYTES: usize = 1_000;
-
-/// Reads `owner/name:path`, as titles of answers have it.
-pub fn place(text: &str, revision: Option<&str>) -> Place {
+/// Parses `owner/name:path`, the format of titles in answers.
+pub fn location(text: &str, revision: Option<&str>) -> Location {
     let (repository, path) = text.split_once(':').unwrap_or((text, ""));
-    Place {
+    Location {
         repository: repository.trim().to_owned(),
         path: path.trim_matches('/').to_owned(),
         revision: revision.map(str::to_owned),
     }
 }
 
-/// The query for the files that a glob names; `None` where the path is none.
-pub fn glob(place: &Place) -> Option<String> {
-    if !place.path.contains(['*', '?', '{']) {
+/// Returns the query for the files that match a glob; `None` if the path is not a glob.
+pub fn glob(location: &Location) -> Option<String> {
+    if !location.path.contains(['*', '?', '{']) {
         return None;
     }
     let is_plain = |c: char| c.is_alphanumeric() || "*{},._-+@#/".contains(c);
     // `?` matches any character, including those that would end a word of the query.
-    let path: String = place.path.chars().map(|c| if is_plain(c) { c } else { '?' }).collect();
-    let revision = place.revision.as_ref();
+    let path: String = location.path.chars().map(|c| if is_plain(c) { c } else { '?' }).collect();
+    let revision = location.revision.as_ref();
     let revision = revision.map_or(String::new(), |name| format!(" rev:{}", quoted(name)));
-    Some(format!("type:path repo:{} path:{path}{revision}", quoted(&place.repository)))
+    Some(format!("type:path repo:{} path:{path}{revision}", quoted(&location.repository)))
 }
 
 /// Lists a folder.
 pub async fn folder(
     api: &impl Api,
-    place: Place,
+    location: Location,
     answer: Answer,
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
-    let title = one_line(&format!("{}:{}", place.repository, place.path));
-    let folder: Tree = ask(api, Call::Folder(place)).await?;
+    let title = one_line(&format!("{}:{}", location.repository, location.path));
+    let folder: Tree = ask(api, Call::Folder(location)).await?;
     let names = folder.entries.iter().map(|entry| {
         let end = if entry.kind == "folder" { "/" } else { "" };
         one_line(&format!("{}{end}", entry.name))
     });
     let names: Vec<String> = names.collect();
-    let mut version = Passed::default();
-    version.add(&[&title]);
-    names.iter().for_each(|name| version.add(&[name]));
+    let version = Digest::default().with(&[&title]);
+    let version = names.iter().fold(version, |version, name| version.with(&[name]));
     let total = names.len();
-    let rows = names.into_iter().map(|text| Row { line: None, text });
+    let rows = names.into_iter().map(Row::plain);
     let slash = if title.ends_with(':') { "" } else { "/" };
     let group = Group { title: format!("{title}{slash}"), rows };
-    listed(answer, group, version, from, |shown| format!("{shown} of {total} entries so far"))
+    write_group(answer, group, version, from, |shown| format!("{shown} of {total} entries so far"))
 }
 
 /// Reads a file, or the lines of a range such as `40-80`.
 pub async fn file(
     api: &impl Api,
-    place: Place,
+    location: Location,
     lines: Option<&str>,
     answer: Answer,
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
-    let name = one_line(&format!("{}:{}", place.repository, place.path));
-    let file: File = ask(api, Call::File(place)).await?;
+    let name = one_line(&format!("{}:{}", location.repository, location.path));
+    let file: File = ask(api, Call::File(location)).await?;
     if file.content.contains('\0') {
         return Err(Failure(format!("{name} is a binary file of {} bytes", file.size_bytes)));
     }
     let total = file.content.lines().count();
     let (first, last) = range(lines, total)?;
-    let mut version = Passed::default();
-    version.add(&[&name, &file.object, &first.to_string(), &last.to_string()]);
+    let version =
+        Digest::default().with(&[&name, &file.object, &first.to_string(), &last.to_string()]);
     let title = match (total, lines) {
         (0, _) => format!("{name} (empty)"),
         (_, None) => format!("{name} ({total} lines)"),
@@ -81,31 +78,29 @@ pub async fn file(
     };
     let wanted = file.content.lines().enumerate().take(last).skip(first.saturating_sub(1));
     let rows = wanted.flat_map(|(index, line)| pieces(index + 1, line));
-    let text =
-        listed(answer, Group { title, rows }, version, from, |_| "The file goes on".to_owned())?;
-    Ok(text)
+    write_group(answer, Group { title, rows }, version, from, |_| "The file goes on".to_owned())
 }
 
 /// Answers with one group, from a cursor on.
-fn listed(
+fn write_group(
     mut answer: Answer,
     group: Group<impl Iterator<Item = Row>>,
-    version: Passed,
+    version: Digest,
     from: Option<Cursor>,
     shown: impl Fn(usize) -> String,
 ) -> Result<String, Failure> {
-    let digest = version.digest();
+    let digest = version.short();
     let from = from.unwrap_or(Cursor { digest, ..Cursor::default() });
     if from.digest != digest {
         return Err(outdated());
     }
     Ok(match answer.add(group, from.rows) {
-        Some(rows) => answer.cut(&shown(rows), Cursor { results: 0, rows, digest }),
+        Some(rows) => answer.cut(&shown(rows), Cursor { rows, digest, ..Cursor::default() }),
         None => answer.whole(),
     })
 }
 
-/// First and last line of `40-80`, `40-` or `40`, of a file that has so many.
+/// Parses `40-80`, `40-` or `40` into the first and last line, for a file of `total` lines.
 fn range(lines: Option<&str>, total: usize) -> Result<(usize, usize), Failure> {
     let Some(text) = lines else { return Ok((1, total)) };
     let (first, last) = text.split_once('-').unwrap_or((text, text));
@@ -122,20 +117,6 @@ fn range(lines: Option<&str>, total: usize) -> Result<(usize, usize), Failure> {
     }
 }
 
-/// A line as one row, or as several if it is long.
-fn pieces(number: usize, mut line: &str) -> Vec<Row> {
-    let mut rows = Vec::new();
-    loop {
-        let (piece, rest) = line.split_at(line.floor_char_boundary(ROW_BYTES));
-        let sign = if rows.is_empty() { "" } else { "+" };
-        rows.push(Row { line: None, text: format!("{number}{sign}:{piece}") });
-        if rest.is_empty() {
-            return rows;
-        }
-        line = rest;
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -145,9 +126,9 @@ mod tests {
     use crate::http::search::AnyLanguage;
 
     #[test]
-    fn a_title_names_a_place() {
+    fn a_title_names_a_location() {
         let of = |text| {
-            let Place { repository, path, .. } = place(text, None);
+            let Location { repository, path, .. } = location(text, None);
             (repository, path)
         };
         assert_eq!(of("a/b:src/x:y.rs"), ("a/b".to_owned(), "src/x:y.rs".to_owned()));
@@ -157,9 +138,9 @@ mod tests {
 
     #[test]
     fn globs_become_queries_without_alerts() {
-        assert_eq!(glob(&place("a/b:src", None)), None);
+        assert_eq!(glob(&location("a/b:src", None)), None);
         for text in ["a/b:src/**/*.rs", "a/b:*.{c,h}", "a/b:my files/(x) \"y\"*", "a/b:ä?"] {
-            let query = glob(&place(text, Some("release/1"))).unwrap();
+            let query = glob(&location(text, Some("release/1"))).unwrap();
             let parsed = parse(&query, &ParseOptions::new(&AnyLanguage)).unwrap();
             assert_eq!(parsed.alerts.len(), 0, "{query}");
         }
@@ -181,15 +162,5 @@ mod tests {
             assert!(range(Some(bad), 9).is_err(), "{bad}");
         }
         assert_eq!(range(None, 0), Ok((1, 0)));
-    }
-
-    #[test]
-    fn a_long_line_goes_on_in_further_rows() {
-        let line = "ä".repeat(ROW_BYTES);
-        let rows = pieces(7, &line);
-        let texts: Vec<&str> = rows.iter().map(|row| row.text.split_once(':').unwrap().1).collect();
-        assert_eq!(texts.concat(), line);
-        assert!(rows[0].text.starts_with("7:ä") && rows[1].text.starts_with("7+:ä"));
-        assert_eq!(pieces(1, "").len(), 1);
     }
 }

@@ -25,10 +25,10 @@ use crate::http::in_process::InProcess;
 use crate::http::problem::Problem;
 use crate::telemetry::request::{Ids, answering, current};
 
-/// Bytes of the protocol's own errors, which are a sentence.
+/// Limit on the plain-text errors of the MCP library, in bytes.
 const MAX_ERROR: usize = 4 << 10;
 
-/// The route, given those of the API.
+/// Returns the route `/mcp`, whose tools call the routes of `api`.
 pub fn routes(api: Router<Arc<AppState>>, state: &Arc<AppState>) -> Router<Arc<AppState>> {
     let api: Router = api.with_state(Arc::clone(state));
     Router::new().route("/mcp", post(answer)).layer(Extension(api))
@@ -43,7 +43,7 @@ async fn answer(
         Ok(caller) => caller,
         Err(failure) => return refused(&failure),
     };
-    let api = OfCaller { api: InProcess::new(api, caller), ids: current(), span: Span::current() };
+    let api = CallerApi { api: InProcess::new(api, caller), ids: current(), span: Span::current() };
     let config = StreamableHttpServerConfig::default()
         .with_legacy_session_mode(false)
         .with_json_response(true)
@@ -54,11 +54,12 @@ async fn answer(
         );
     let sessions = Arc::new(NeverSessionManager::default());
     let service = StreamableHttpService::new(move || Ok(Tools::new(api.clone())), sessions, config);
-    explained(service.handle(request).await.map(Body::new)).await
+    with_problem_body(service.handle(request).await.map(Body::new)).await
 }
 
-/// Makes a problem document of an error that has a plain sentence. Those for other statuses are made as for all routes.
-async fn explained(response: Response) -> Response {
+/// Converts a plain-text error of the MCP library to a problem document. The middleware of all routes converts the
+/// other statuses.
+async fn with_problem_body(response: Response) -> Response {
     let status = response.status();
     let is_json = response
         .headers()
@@ -76,15 +77,16 @@ async fn explained(response: Response) -> Response {
     }
 }
 
-/// The API for the caller of one request. The protocol's code runs calls as tasks of their own.
+/// The API for the caller of one request. It carries the request's ids and span, since the MCP library runs each call
+/// in a new task.
 #[derive(Clone)]
-struct OfCaller {
+struct CallerApi {
     api: InProcess,
     ids: Ids,
     span: Span,
 }
 
-impl Api for OfCaller {
+impl Api for CallerApi {
     async fn ask(&self, call: Call) -> Result<Vec<u8>, Failure> {
         let body = call.body();
         let method = if body.is_some() { Method::POST } else { Method::GET };
@@ -93,7 +95,7 @@ impl Api for OfCaller {
         answered.instrument(self.span.clone()).await.map_err(|problem| {
             let query = match &call {
                 Call::Search(parameters) => Some(parameters.q.as_str()),
-                Call::File(_) | Call::Folder(_) => None,
+                Call::File(_) | Call::Folder(_) | Call::NotIndexed(_) => None,
             };
             let problem =
                 ProblemBody { request_id: self.ids.request.clone(), ..problem.body().clone() };
@@ -114,17 +116,17 @@ fn uri(call: &Call) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::mcp::api::Place;
+    use crate::mcp::api::Location;
 
     #[test]
     fn names_and_paths_are_escaped() {
-        let place = Place {
+        let location = Location {
             repository: "owner/näme".to_owned(),
             path: "a b&c=d/e?.rs".to_owned(),
             revision: Some("release/1".to_owned()),
         };
         assert_eq!(
-            uri(&Call::File(place)),
+            uri(&Call::File(location)),
             "/api/v1/repos/owner%2Fn%C3%A4me/file?path=a%20b%26c%3Dd%2Fe%3F%2Ers&rev=release%2F1"
         );
     }

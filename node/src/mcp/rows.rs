@@ -1,58 +1,75 @@
 //! Formats search results as groups of rows.
 
 use super::answer::{Group, Row};
-use crate::api::search::{Chunk, ForgePage, Position, Range, SearchResult};
+use crate::api::search::{Chunk, ForgePage, Position, Range, ResultType, SearchResult};
 
-/// The rows of a result.
-pub type Rows = Group<std::vec::IntoIter<Row>>;
+/// Bytes of a line in one row. A longer line continues in the next row.
+const ROW_BYTES: usize = 1_000;
+/// Revisions that are named after a repository.
+const MAX_REVISIONS: usize = 20;
 
-fn group(title: String, rows: Vec<Row>) -> Rows {
-    Group { title, rows: rows.into_iter() }
-}
-
-/// A path or name on one line, whatever characters it has.
+/// Escapes the line breaks of a path or name.
 pub fn one_line(text: &str) -> String {
     text.replace('\n', "\\n").replace('\r', "\\r")
 }
 
-/// The lines that a search has found: `LINE:text`, and `LINE-text` for context.
-pub fn matches(result: &SearchResult) -> Rows {
-    let mut rows: Vec<Row> =
-        result.chunks.iter().flat_map(|chunk| lines(chunk, &chunk.ranges)).collect();
-    if let (true, Some(symbol)) = (rows.is_empty(), &result.symbol) {
-        let line = symbol.range.start.line;
-        let text = format!("{line}:{} ({})", one_line(&symbol.name), symbol.kind);
-        rows.push(Row { line: Some(line), text });
+/// Returns the matching lines as `LINE:text`, and the lines around them as `LINE-text`.
+pub fn matches(result: &SearchResult, context: u64) -> Group<Vec<Row>> {
+    selected(result, context, |_, _| true).unwrap_or_else(|| {
+        let rows = result.symbol.iter().map(|symbol| {
+            let line = symbol.range.start.line;
+            Row::numbered(line, format!("{line}:{} ({})", one_line(&symbol.name), symbol.kind))
+        });
+        Group { title: title(result), rows: rows.collect() }
+    })
+}
+
+/// Like [`matches()`], for the matches that `keep` selects. Returns `None` if the file certainly has none.
+pub fn selected(
+    result: &SearchResult,
+    context: u64,
+    keep: impl Fn(&Chunk, &Range) -> bool,
+) -> Option<Group<Vec<Row>>> {
+    let mut rows = Vec::new();
+    for chunk in &result.chunks {
+        let chunk = chunk.readable();
+        let ranges: Vec<Range> =
+            chunk.ranges.iter().filter(|range| keep(&chunk, range)).copied().collect();
+        rows.extend(lines(&chunk, &ranges, u32::try_from(context).unwrap_or(u32::MAX)));
     }
     if result.ranges_cut {
-        let text = format!("({} matches in this file: read it for the others)", result.match_count);
-        rows.push(Row { line: None, text });
+        let count = result.match_count;
+        rows.push(Row::plain(format!("({count} matches in this file: read it for the others)")));
     }
-    group(title(result), rows)
+    (!rows.is_empty()).then(|| Group { title: title(result), rows })
 }
 
-/// The lines that use a name, without those that define it. `None` where there are only definitions.
-pub fn uses(result: &SearchResult) -> Option<Rows> {
-    let mut all = result.clone();
-    for chunk in &mut all.chunks {
-        let is_definition = |range: &Range| {
-            chunk.symbols.iter().any(|symbol| {
-                let name = &symbol.range;
-                name.start.offset < range.end.offset && range.start.offset < name.end.offset
-            })
-        };
-        chunk.ranges.retain(|range| !is_definition(range));
-    }
-    all.chunks.retain(|chunk| !chunk.ranges.is_empty());
-    (!all.chunks.is_empty()).then(|| matches(&all))
-}
-
-/// The name of the file, below its folder.
-pub fn path(result: &SearchResult) -> Rows {
+/// Returns the name of a file, below its folder.
+pub fn path(result: &SearchResult) -> Group<Vec<Row>> {
     let path = one_line(&result.path);
     let (folder, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
-    let row = Row { line: None, text: name.to_owned() };
-    group(format!("{}:{folder}", result.repository), vec![row])
+    let title = format!("{}:{folder}", result.repository);
+    Group { title, rows: vec![Row::plain(name.to_owned())] }
+}
+
+/// Returns a line of a file as one row, or as several if it is long.
+pub fn pieces(number: usize, mut line: &str) -> Vec<Row> {
+    let mut rows = Vec::new();
+    loop {
+        let (piece, rest) = line.split_at(line.floor_char_boundary(ROW_BYTES));
+        let sign = if rows.is_empty() { "" } else { "+" };
+        rows.push(Row::plain(format!("{number}{sign}:{piece}")));
+        if rest.is_empty() {
+            return rows;
+        }
+        line = rest;
+    }
+}
+
+/// Returns the number of spaces and tabs that all lines begin with, blank lines aside.
+pub fn indentation<'a>(lines: impl Iterator<Item = &'a str>) -> usize {
+    let indent = |line: &str| line.len() - line.trim_start_matches([' ', '\t']).len();
+    lines.filter(|line| !line.trim().is_empty()).map(indent).min().unwrap_or(0)
 }
 
 fn title(result: &SearchResult) -> String {
@@ -62,32 +79,49 @@ fn title(result: &SearchResult) -> String {
         false => format!("{}:{path}", result.repository),
     };
     match &result.page {
-        Some(page) => format!("{name}: {}", about(page)),
+        Some(page) => format!("{name}: {}", describe(page)),
+        None if result.kind == ResultType::Repository && result.branches.len() > 1 => {
+            let named = result.branches[..result.branches.len().min(MAX_REVISIONS)].join(", ");
+            let more = if result.branches.len() > MAX_REVISIONS { ", …" } else { "" };
+            format!("{name} ({}{more})", one_line(&named))
+        }
         None => name,
     }
 }
 
-/// An issue, a pull request, a wiki page or an account.
-fn about(ForgePage { title, state, url, .. }: &ForgePage) -> String {
+/// Describes an issue, a pull request, a wiki page or an account.
+fn describe(ForgePage { title, state, url, .. }: &ForgePage) -> String {
     let state = state.as_ref().map_or(String::new(), |state| format!(" ({state})"));
     format!("{}{state} {url}", one_line(title))
 }
 
-fn lines(chunk: &Chunk, ranges: &[Range]) -> Vec<Row> {
-    let last = chunk.content.lines().count().saturating_sub(1);
+/// Returns the lines of a chunk that are near these ranges, without their common indentation.
+fn lines(chunk: &Chunk, ranges: &[Range], context: u32) -> Vec<Row> {
+    let is_near = |line: u32| {
+        ranges.iter().any(|range| {
+            let last = range.end.line.saturating_sub(u32::from(!is_in(range.end.line, range)));
+            range.start.line.saturating_sub(context) <= line && line <= last.saturating_add(context)
+        })
+    };
+    let count = chunk.content.lines().count();
     let numbered = (chunk.start.line..).zip(chunk.content.lines()).enumerate();
-    let rows = numbered.map(|(index, (line, text))| {
+    let near: Vec<_> = numbered.filter(|(_, (line, _))| is_near(*line)).collect();
+    // Indentation that is part of a match stays.
+    let starts = ranges.iter().map(|range| range.start.column.saturating_sub(1) as usize);
+    let indent = starts.fold(indentation(near.iter().map(|(_, (_, text))| *text)), usize::min);
+    let rows = near.into_iter().map(|(index, (line, text))| {
         let separator = if ranges.iter().any(|range| is_in(line, range)) { ':' } else { '-' };
+        let text = if chunk.cut { text } else { text.get(indent..).unwrap_or_default() };
         // A long line is truncated around its match.
         let before = if chunk.cut && index == 0 && chunk.start.column > 1 { "…" } else { "" };
-        let is_open = chunk.cut && index == last && !chunk.content.ends_with('\n');
+        let is_open = chunk.cut && index + 1 == count && !chunk.content.ends_with('\n');
         let after = if is_open { "…" } else { "" };
-        Row { line: Some(line), text: format!("{line}{separator}{before}{text}{after}") }
+        Row::numbered(line, format!("{line}{separator}{before}{text}{after}"))
     });
     rows.collect()
 }
 
-/// Whether a range has something of a line. An empty match has the line that it is on.
+/// Whether a range overlaps a line. An empty range belongs to the line that it is on.
 fn is_in(line: u32, Range { start, end }: &Range) -> bool {
     let Position { line: last, column, .. } = *end;
     start.line == line || (start.line < line && (line < last || (line == last && column > 1)))
@@ -114,8 +148,8 @@ mod tests {
         serde_json::from_value(result).unwrap()
     }
 
-    fn text(group: Rows) -> Vec<String> {
-        [group.title].into_iter().chain(group.rows.map(|row| row.text)).collect()
+    fn text(group: Group<Vec<Row>>) -> Vec<String> {
+        [group.title].into_iter().chain(group.rows.into_iter().map(|row| row.text)).collect()
     }
 
     #[test]
@@ -126,7 +160,7 @@ mod tests {
         });
         let found = result(&json!({"chunks": [chunk], "rangesCut": true}));
         assert_eq!(
-            text(matches(&found)),
+            text(matches(&found, 1)),
             [
                 "o/r:a.rs",
                 "5-one",
@@ -139,40 +173,51 @@ mod tests {
     }
 
     #[test]
-    fn what_was_cut_off_a_long_line_is_marked() {
+    fn a_truncated_line_is_marked() {
         let chunk = json!({
             "content": "needle", "start": at(900, 1, 901), "symbols": [], "cut": true,
             "ranges": [{"start": at(900, 1, 901), "end": at(906, 1, 907)}],
         });
-        assert_eq!(text(matches(&result(&json!({"chunks": [chunk]})))), ["o/r:a.rs", "1:…needle…"]);
+        assert_eq!(
+            text(matches(&result(&json!({"chunks": [chunk]})), 0)),
+            ["o/r:a.rs", "1:…needle…"]
+        );
     }
 
     #[test]
-    fn definitions_are_no_uses() {
-        let name = json!({"start": at(3, 1, 4), "end": at(6, 1, 7)});
-        let call = json!({"start": at(20, 3, 1), "end": at(23, 3, 4)});
-        let symbol = json!({"name": "foo", "kind": "function", "range": name});
-        let definition = json!({
-            "content": "fn foo() {\n", "start": at(0, 1, 1), "ranges": [name], "symbols": [symbol],
-        });
-        let used =
-            json!({"content": "foo();\n", "start": at(20, 3, 1), "ranges": [call], "symbols": []});
-        let both = result(&json!({"chunks": [definition, used]}));
-        assert_eq!(text(uses(&both).unwrap()), ["o/r:a.rs", "3:foo();"]);
-        assert!(uses(&result(&json!({"chunks": [definition]}))).is_none());
+    fn indentation_is_removed_unless_it_matches() {
+        let rows = |column| {
+            let range = json!({"start": at(0, 1, column), "end": at(5, 1, 6)});
+            let chunk = json!({
+                "content": "    a\n      b\n", "start": at(0, 1, 1), "symbols": [], "ranges": [range],
+            });
+            text(matches(&result(&json!({"chunks": [chunk]})), 1))
+        };
+        assert_eq!(rows(5), ["o/r:a.rs", "1:a", "2-  b"]);
+        assert_eq!(rows(1), ["o/r:a.rs", "1:    a", "2-      b"]);
+    }
+
+    #[test]
+    fn a_long_line_continues_in_further_rows() {
+        let line = "ä".repeat(ROW_BYTES);
+        let rows = pieces(7, &line);
+        let texts: Vec<&str> = rows.iter().map(|row| row.text.split_once(':').unwrap().1).collect();
+        assert_eq!(texts.concat(), line);
+        assert!(rows[0].text.starts_with("7:ä") && rows[1].text.starts_with("7+:ä"));
+        assert_eq!(pieces(1, "").len(), 1);
     }
 
     #[test]
     fn other_results_are_titles() {
-        assert_eq!(text(matches(&result(&json!({"path": "a\nb"})))), ["o/r:a\\nb"]);
-        assert_eq!(text(matches(&result(&json!({"type": "repository", "path": ""})))), ["o/r"]);
+        assert_eq!(text(matches(&result(&json!({"path": "a\nb"})), 0)), ["o/r:a\\nb"]);
+        assert_eq!(text(matches(&result(&json!({"type": "repository", "path": ""})), 0)), ["o/r"]);
         let page = json!({
             "title": "It fails", "state": "open", "author": "ann", "labels": [],
             "url": "https://forge.example/o/r/issues/7", "updatedAt": "",
         });
         let issue = result(&json!({"type": "issue", "path": "issues/7", "page": page}));
         assert_eq!(
-            text(matches(&issue)),
+            text(matches(&issue, 0)),
             ["o/r:issues/7: It fails (open) https://forge.example/o/r/issues/7"]
         );
         assert_eq!(text(path(&result(&json!({})))), ["o/r:", "a.rs"]);

@@ -14,9 +14,12 @@ use tokio::time::timeout;
 use super::answer::Answer;
 use super::api::{Api, Failure};
 use super::cursor::Cursor;
-use super::search::{Search, Shown};
-use super::tools::{Arguments, Definition, TOOLS, Task};
-use super::{files, names};
+use super::definitions::definitions;
+use super::files;
+use super::listing::View;
+use super::references::references;
+use super::search::{list, search};
+use super::tools::{Arguments, TOOLS, Task, ToolSpec};
 
 /// How long a call may take: clients give up after a minute.
 const CALL_TIME: Duration = Duration::from_secs(50);
@@ -28,47 +31,42 @@ pub struct Tools<A> {
 }
 
 impl<A: Api> Tools<A> {
-    /// Tools that ask this API.
+    /// Creates tools that call this API.
     pub fn new(api: A) -> Self {
         Self { api }
     }
 
-    /// Runs a tool for so long at most.
+    /// Runs a tool with a time limit.
     async fn call(
         &self,
-        tool: &Definition,
+        tool: &ToolSpec,
         arguments: Option<JsonObject>,
-        longest: Duration,
+        limit: Duration,
     ) -> Result<String, Failure> {
         let arguments = tool.arguments(arguments)?;
-        timeout(longest, self.run(tool, &arguments)).await.unwrap_or_else(|_| {
+        timeout(limit, self.run(tool, &arguments)).await.unwrap_or_else(|_| {
             Err(Failure(format!(
                 "no answer within {} s: narrow the query, for example by repo:owner/name",
-                longest.as_secs()
+                limit.as_secs()
             )))
         })
     }
 
-    async fn run(&self, tool: &Definition, arguments: &Arguments) -> Result<String, Failure> {
+    async fn run(&self, tool: &ToolSpec, arguments: &Arguments) -> Result<String, Failure> {
+        let api = &self.api;
         let from: Option<Cursor> = arguments.text("cursor").map(str::parse).transpose()?;
         let answer = Answer::new(arguments.tokens());
         let text = |name| arguments.text(name).unwrap_or_default();
-        let search = |query, shown| Search { query, context: arguments.context(), shown };
+        let lookup = (text("name"), arguments.text("filter"), arguments.context());
         match tool.task {
-            Task::Search => {
-                let search = search(text("query").to_owned(), Shown::Matches);
-                search.answer(&self.api, answer, from).await
-            }
+            Task::Search => search(api, (text("query"), arguments.context()), answer, from).await,
             Task::Read => {
-                let place = files::place(text("file"), arguments.text("revision"));
-                files::file(&self.api, place, arguments.text("lines"), answer, from).await
+                let location = files::location(text("file"), arguments.text("revision"));
+                files::file(api, location, arguments.text("lines"), answer, from).await
             }
             Task::List => self.list(arguments, answer, from).await,
-            Task::Definitions => self.definitions(arguments, answer, from).await,
-            Task::References => {
-                let query = names::filtered(&names::word(text("name")), arguments.text("filter"));
-                search(query, Shown::Uses).answer(&self.api, answer, from).await
-            }
+            Task::Definitions => definitions(api, lookup, answer, from).await,
+            Task::References => references(api, lookup, answer, from).await,
         }
     }
 
@@ -78,41 +76,17 @@ impl<A: Api> Tools<A> {
         answer: Answer,
         from: Option<Cursor>,
     ) -> Result<String, Failure> {
-        let search = |query, shown| Search { query, context: 0, shown };
         let Some(path) = arguments.text("path") else {
             if arguments.text("revision").is_some() {
                 return Err(Failure("`revision` needs a `path`".to_owned()));
             }
-            let all = search("type:repo".to_owned(), Shown::Matches);
-            return all.answer(&self.api, answer, from).await;
+            return list(&self.api, "type:repo", View::Matches, answer, from).await;
         };
-        let place = files::place(path, arguments.text("revision"));
-        match files::glob(&place) {
-            Some(query) => search(query, Shown::Paths).answer(&self.api, answer, from).await,
-            None => files::folder(&self.api, place, answer, from).await,
+        let location = files::location(path, arguments.text("revision"));
+        match files::glob(&location) {
+            Some(query) => list(&self.api, &query, View::Paths, answer, from).await,
+            None => files::folder(&self.api, location, answer, from).await,
         }
-    }
-
-    /// Definitions of exactly this name or, where there are none, of similar ones.
-    async fn definitions(
-        &self,
-        arguments: &Arguments,
-        mut answer: Answer,
-        from: Option<Cursor>,
-    ) -> Result<String, Failure> {
-        let name = arguments.text("name").unwrap_or_default();
-        let search = |query: &str| Search {
-            query: names::filtered(query, arguments.text("filter")),
-            context: arguments.context(),
-            shown: Shown::Matches,
-        };
-        if let Some(exact) = names::exact_definition(name).map(|query| search(&query)) {
-            if exact.finds(&self.api).await? {
-                return exact.answer(&self.api, answer, from).await;
-            }
-            answer.note(format!("no definition is named exactly {name}"));
-        }
-        search(&names::similar_definition(name)).answer(&self.api, answer, from).await
     }
 }
 
@@ -128,7 +102,7 @@ impl<A: Api> ServerHandler for Tools<A> {
         _: Option<PaginatedRequestParams>,
         _: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
-        Ok(ListToolsResult::with_all_items(TOOLS.iter().map(Definition::tool).collect()))
+        Ok(ListToolsResult::with_all_items(TOOLS.iter().map(ToolSpec::tool).collect()))
     }
 
     async fn call_tool(
@@ -171,7 +145,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_that_does_not_answer_is_given_up() {
+    async fn a_call_times_out_if_the_server_does_not_answer() {
         let tools = Tools::new(Silent);
         for tool in &TOOLS {
             let arguments = match tool.task {

@@ -4,59 +4,50 @@
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
-use super::answer::{Group, Row};
+use super::answer::Row;
 use super::cursor::Cursor;
-use super::rows::Rows;
 use crate::api::search::SearchResult;
 
-/// Matches of a file that are shown at first.
-const MATCHES: usize = 10;
-/// Further ones that are shown too, rather than a line that says how many there are.
-const SPARE: usize = 5;
-
-/// Puts the best lines of a long file first: those with the most words of the query, then definitions.
-pub fn best_first(result: &SearchResult, group: Rows) -> Rows {
-    let rows: Vec<Row> = group.rows.collect();
-    let mut chosen = HashSet::new();
-    if rows.len() > MATCHES + SPARE {
-        let weights = weights(result);
-        let weight = |index: &usize| rows[*index].line.and_then(|line| weights.get(&line)).copied();
-        let mut order: Vec<usize> = (0..rows.len()).collect();
-        order.sort_by_key(|index| Reverse(weight(index)));
-        chosen.extend(order.into_iter().take(MATCHES));
-    }
-    let (mut first, mut others) = (Vec::new(), Vec::new());
-    for (index, row) in rows.into_iter().enumerate() {
-        if chosen.contains(&index) { first.push(row) } else { others.push(row) }
-    }
-    first.append(&mut others);
-    Group { title: group.title, rows: first.into_iter() }
+/// Whether rows over a cap are worth replacing by a cursor, whose own row is as long as one or two of them.
+fn exceeds(rows: &[Row], cap: usize) -> bool {
+    rows.len() > cap.saturating_add((cap / 2).clamp(1, 5))
 }
 
-/// Leaves out most lines of a long file. `context` lines are around each match, and `place` is the cursor for the rows
-/// from a number on.
-pub fn shorten(group: Rows, context: u64, place: impl Fn(usize) -> Cursor) -> Rows {
-    let mut rows: Vec<Row> = group.rows.collect();
+/// Moves the best `cap` lines of a long file to the front: those with the most words of the query, then definitions.
+pub fn best_first(result: &SearchResult, rows: Vec<Row>, cap: usize) -> Vec<Row> {
+    if !exceeds(&rows, cap) {
+        return rows;
+    }
+    let weights = weights(result);
+    let weight = |index: &usize| rows[*index].line.and_then(|line| weights.get(&line)).copied();
+    let mut order: Vec<usize> = (0..rows.len()).collect();
+    order.sort_by_key(|index| Reverse(weight(index)));
+    let best: HashSet<usize> = order.into_iter().take(cap).collect();
+    let mut numbered: Vec<(usize, Row)> = rows.into_iter().enumerate().collect();
+    numbered.sort_by_key(|(index, _)| !best.contains(index));
+    numbered.into_iter().map(|(_, row)| row).collect()
+}
+
+/// Keeps the rows of `cap` matches with their context. `cursor` returns the cursor for the rows from an index on.
+pub fn shorten(rows: &mut Vec<Row>, cap: usize, context: u64, cursor: impl Fn(usize) -> Cursor) {
     let around = usize::try_from(context).unwrap_or(usize::MAX).saturating_mul(2);
-    let most = MATCHES.saturating_mul(around.saturating_add(1));
-    let more = rows.len().saturating_sub(most);
-    if more > SPARE {
-        rows.truncate(most);
-        let text = format!("+{more} lines in this file: cursor {}", place(most));
-        rows.push(Row { line: None, text });
+    let kept = cap.saturating_mul(around.saturating_add(1));
+    if exceeds(rows, kept) {
+        let more = rows.len() - kept;
+        rows.truncate(kept);
+        rows.push(Row::plain(format!("+{more} lines in this file: cursor {}", cursor(kept))));
     }
-    Group { title: group.title, rows: rows.into_iter() }
 }
 
-/// By line, the number of different texts that were matched in it, and whether one is a definition's name.
+/// Returns for each line the number of different texts that match in it, and whether one is a definition's name.
 fn weights(result: &SearchResult) -> HashMap<u32, (usize, bool)> {
     let mut texts: HashMap<u32, HashSet<String>> = HashMap::new();
     let mut defining = HashSet::new();
     for chunk in &result.chunks {
         let chunk = chunk.readable();
         for range in &chunk.ranges {
-            let place = |offset: u64| offset.saturating_sub(chunk.start.offset) as usize;
-            let text = chunk.content.get(place(range.start.offset)..place(range.end.offset));
+            let index = |offset: u64| offset.saturating_sub(chunk.start.offset) as usize;
+            let text = chunk.content.get(index(range.start.offset)..index(range.end.offset));
             texts
                 .entry(range.start.line)
                 .or_default()
@@ -76,7 +67,7 @@ mod tests {
     use super::*;
     use crate::mcp::rows::matches;
 
-    /// A file of so many lines `a`, of which one has `a b` and one defines `a`.
+    /// Returns a file in which `a` matches in each line, `b` in line `both`, and line `defining` defines `a`.
     fn long_file(lines: u32, both: u32, defining: u32) -> SearchResult {
         let chunks: Vec<serde_json::Value> = (1..=lines)
             .map(|line| {
@@ -97,27 +88,31 @@ mod tests {
         .unwrap()
     }
 
-    fn numbers(rows: Rows) -> Vec<u32> {
-        rows.rows.filter_map(|row| row.line).collect()
+    fn numbers(rows: Vec<Row>) -> Vec<u32> {
+        rows.into_iter().filter_map(|row| row.line).collect()
     }
 
     #[test]
     fn the_best_lines_come_first_and_none_is_lost() {
         let file = long_file(40, 30, 35);
-        let all = numbers(best_first(&file, matches(&file)));
-        assert_eq!(all[..MATCHES], [1, 2, 3, 4, 5, 6, 7, 8, 30, 35]);
-        assert!(all[MATCHES..].is_sorted() && all.len() == 40);
+        let all = numbers(best_first(&file, matches(&file, 0).rows, 10));
+        assert_eq!(all[..10], [1, 2, 3, 4, 5, 6, 7, 8, 30, 35]);
+        assert!(all[10..].is_sorted() && all.len() == 40);
         let short = long_file(15, 9, 12);
-        assert!(numbers(best_first(&short, matches(&short))).is_sorted());
+        assert!(numbers(best_first(&short, matches(&short, 0).rows, 10)).is_sorted());
     }
 
     #[test]
-    fn a_cursor_leads_to_what_is_left_out() {
+    fn a_cursor_leads_to_the_omitted_rows() {
         let file = long_file(40, 0, 0);
-        let place = |rows| Cursor { results: 7, rows, digest: 1 };
-        let shown = |context| shorten(matches(&file), context, place).rows.last().unwrap().text;
-        assert_eq!(shown(0), "+30 lines in this file: cursor 7.10.00000001");
-        assert_eq!(shown(1), "+10 lines in this file: cursor 7.30.00000001");
+        let cursor = |rows| Cursor { results: 7, rows, digest: 1, is_for_one_file: true };
+        let shown = |context| {
+            let mut rows = matches(&file, 0).rows;
+            shorten(&mut rows, 10, context, cursor);
+            rows.pop().unwrap().text
+        };
+        assert_eq!(shown(0), "+30 lines in this file: cursor f7.10.00000001");
+        assert_eq!(shown(1), "+10 lines in this file: cursor f7.30.00000001");
         assert_eq!(shown(2), "40:a b");
     }
 }

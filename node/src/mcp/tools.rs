@@ -8,14 +8,12 @@ use serde_json::{Map, Value, json};
 use super::answer::{DEFAULT_TOKENS, MAX_TOKENS, MIN_TOKENS};
 use super::api::Failure;
 
-/// A tool. Agents read every word with every conversation: keep it short.
+/// The specification of a tool. Agents pay for every word of it in every conversation.
 #[derive(Debug)]
-pub struct Definition {
-    /// What it does.
+pub struct ToolSpec {
     pub task: Task,
-    /// Its name.
     pub name: &'static str,
-    about: &'static str,
+    description: &'static str,
     arguments: &'static [Argument],
 }
 
@@ -37,7 +35,7 @@ pub enum Task {
 #[derive(Debug)]
 struct Argument {
     name: &'static str,
-    about: &'static str,
+    description: &'static str,
     kind: Kind,
 }
 
@@ -46,45 +44,53 @@ enum Kind {
     /// A text that must be given.
     Required,
     Text,
-    /// A whole number from the first to the second.
+    /// An integer within these bounds.
     Number(u64, u64),
 }
 
-const fn text(name: &'static str, about: &'static str) -> Argument {
-    Argument { name, about, kind: Kind::Text }
+const fn text(name: &'static str, description: &'static str) -> Argument {
+    Argument { name, description, kind: Kind::Text }
 }
 
-const fn required(name: &'static str, about: &'static str) -> Argument {
-    Argument { name, about, kind: Kind::Required }
+const fn required(name: &'static str, description: &'static str) -> Argument {
+    Argument { name, description, kind: Kind::Required }
 }
 
-const CONTEXT: Argument =
-    Argument { name: "context", about: "Lines around each match", kind: Kind::Number(0, 100) };
+const CONTEXT: Argument = Argument {
+    name: "context",
+    description: "Lines around each match",
+    kind: Kind::Number(0, 100),
+};
 const TOKENS: Argument = Argument {
     name: "tokens",
-    about: "Size limit of the answer, default 4000",
+    description: "Size limit of the answer, default 4000",
     kind: Kind::Number(MIN_TOKENS, MAX_TOKENS),
 };
-const CURSOR: Argument = text("cursor", "From a cut answer, to continue it");
-const REVISION: Argument = text("revision", "Branch, tag or commit");
+const CURSOR: Argument =
+    text("cursor", "From a cut answer or file, to get its rest; keep the other arguments");
+const REVISION: Argument = text("revision", "Indexed branch or tag, or its commit");
 const FILTER: Argument = text("filter", "Such as `repo:owner/name lang:rust path:src/**`");
 
 /// All tools.
-pub const TOOLS: [Definition; 5] = [
-    Definition {
+pub const TOOLS: [ToolSpec; 5] = [
+    ToolSpec {
         task: Task::Search,
         name: "search",
-        about: "Search the code of all indexed git repositories. Prints `LINE:text` below `owner/name:path`, best \
-                files first. Words are case-insensitive substrings, all of which must be in one file. Also: \
-                `\"exact text\"`, `/regex/`, `-excluded`, `a OR b`, `(…)`. Filters: `repo:owner/name`, \
-                `path:src/**/*.rs`, `lang:go`, `rev:branch`, `case:yes`, `type:path` (match file names), `type:issue`. \
-                Example: `\"retry after\" lang:rust -path:tests`",
+        description: "Search the code of all indexed git repositories. Prints `LINE:text` without indentation below \
+                `owner/name:path` (only `path` if the query has `repo:owner/name`), best files first, generated files last; `in NAME FIRST-LAST` is the enclosing function. \
+                Words are case-insensitive substrings, all in one file; if lines have them as a phrase, only those are \
+                shown (`a AND b` avoids that). Also: `\"exact phrase\"`, `/regex/` (`/` inside needs no escape), \
+                `-excluded`, `a OR b`, `(…)`. Filters: `repo:` (`owner/name` or any part of a name), \
+                `path:src/**/*.rs`, `lang:go`, `case:yes`, `type:path` (match file names), `type:issue`, `rev:branch`. \
+                Only indexed branches and tags are searched (`list` names them), never history. A query without results \
+                is corrected and run, with a note. An answer of any tool is complete unless it has a cursor or a note \
+                `incomplete`. Example: `\"retry after\" lang:rust -path:tests`",
         arguments: &[required("query", "What to search for"), CONTEXT, TOKENS, CURSOR],
     },
-    Definition {
+    ToolSpec {
         task: Task::Read,
         name: "read",
-        about: "Read a file with line numbers. Example: file `owner/name:src/main.rs`, lines `40-80`",
+        description: "Read a file with line numbers. Example: file `owner/name:src/main.rs`, lines `40-80`",
         arguments: &[
             required("file", "`owner/name:path`"),
             text("lines", "A range; all lines when missing"),
@@ -93,37 +99,46 @@ pub const TOOLS: [Definition; 5] = [
             CURSOR,
         ],
     },
-    Definition {
+    ToolSpec {
         task: Task::List,
         name: "list",
-        about: "List a folder (path `owner/name:src`), the files that match a glob (`owner/name:src/**/*.rs`), or, \
-                without a path, all repositories",
+        description: "List a folder (path `owner/name:src`), the files that match a glob (`owner/name:src/**/*.rs`), or, \
+                without a path, all repositories, with their indexed revisions if there are several",
         arguments: &[text("path", "`owner/name:path`"), REVISION, TOKENS, CURSOR],
     },
-    Definition {
+    ToolSpec {
         task: Task::Definitions,
         name: "definitions",
-        about: "Find where functions, types and constants are defined. Example: name `Parser::next`",
-        arguments: &[required("name", "A name, qualified or not"), FILTER, CONTEXT, TOKENS, CURSOR],
+        description: "Print the whole definition of functions, types and constants; only first lines if there are many. \
+                A qualifier (type or package) must match exactly. Example: name `Parser::next, MAX_DEPTH`",
+        arguments: &[
+            required("name", "Names, qualified or not, between commas"),
+            FILTER,
+            CONTEXT,
+            TOKENS,
+            CURSOR,
+        ],
     },
-    Definition {
+    ToolSpec {
         task: Task::References,
         name: "references",
-        about: "Find the lines that use a name, as a whole word, without its definitions. Example: name `parse_header`",
-        arguments: &[required("name", "A name"), FILTER, CONTEXT, TOKENS, CURSOR],
+        description: "Find the lines that use a name, each below its enclosing function, without the definitions. Compares \
+                text, not types: `pkg.New` skips `other.New`; `Type.method` skips `Other.method` and files that never \
+                name `Type`. Example: name `parse_header`",
+        arguments: &[required("name", "A name, qualified or not"), FILTER, CONTEXT, TOKENS, CURSOR],
     },
 ];
 
-impl Definition {
-    /// What an agent is told.
+impl ToolSpec {
+    /// Returns the tool as it is listed to agents.
     pub fn tool(&self) -> Tool {
         let properties = self.arguments.iter().map(|argument| {
             let schema = match argument.kind {
                 Kind::Required | Kind::Text => {
-                    json!({"type": "string", "description": argument.about})
+                    json!({"type": "string", "description": argument.description})
                 }
                 Kind::Number(least, most) => json!({
-                    "type": "integer", "minimum": least, "maximum": most, "description": argument.about,
+                    "type": "integer", "minimum": least, "maximum": most, "description": argument.description,
                 }),
             };
             (argument.name.to_owned(), schema)
@@ -136,7 +151,7 @@ impl Definition {
         if !required.is_empty() {
             schema.insert("required".to_owned(), json!(required));
         }
-        Tool::new(self.name, self.about, Arc::new(schema))
+        Tool::new(self.name, self.description, Arc::new(schema))
             .with_annotations(ToolAnnotations::new().read_only(true))
     }
 
@@ -168,7 +183,7 @@ impl Definition {
                 Kind::Required if given.is_none() => {
                     return Err(Failure(format!(
                         "`{}` is missing: {}",
-                        argument.name, argument.about
+                        argument.name, argument.description
                     )));
                 }
                 Kind::Number(least, most) => {
@@ -189,12 +204,12 @@ impl Definition {
     }
 }
 
-/// Arguments that fit their tool.
+/// The checked arguments of a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Arguments(Vec<(&'static str, String)>);
 
 impl Arguments {
-    /// The text of one; none for an empty one, which some agents send for what they leave out.
+    /// Returns an argument. An empty one counts as missing, since some agents send all arguments.
     pub fn text(&self, name: &str) -> Option<&str> {
         let found = self.0.iter().find(|(other, _)| *other == name);
         found.map(|(_, text)| text.as_str()).filter(|text| !text.trim().is_empty())
@@ -220,14 +235,14 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    /// What each conversation pays, whether it uses the tools or not.
+    /// Limit in tokens. Each conversation pays for the definitions, whether it uses the tools or not.
     const MAX_DEFINITIONS: usize = 2_000;
 
     #[test]
     fn all_definitions_together_are_small() {
-        let tools: Vec<Tool> = TOOLS.iter().map(Definition::tool).collect();
+        let tools: Vec<Tool> = TOOLS.iter().map(ToolSpec::tool).collect();
         let text = serde_json::to_string(&tools).unwrap();
-        // English text has about four bytes per token; three leave a margin.
+        // English text has description four bytes per token; three leave a margin.
         assert!(text.len().div_ceil(3) < MAX_DEFINITIONS, "{} bytes: {text}", text.len());
         assert!(text.contains(&DEFAULT_TOKENS.to_string()));
     }

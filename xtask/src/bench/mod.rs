@@ -1,6 +1,7 @@
 //! `cargo xtask bench`: compares Aeterna with other engines on the same machine.
 
 mod access;
+mod agents;
 mod catalog;
 pub(crate) mod cluster;
 mod collector;
@@ -68,6 +69,8 @@ enum Instead {
     Cluster(cluster::Options),
     /// Decisions of access control, and visible repositories among many
     Access,
+    /// Calls and characters that coding agents need with the MCP tools and with `git grep`
+    Agents(agents::Options),
     /// The database with a million repositories
     Catalog,
     /// Definitions in given repositories that Universal Ctags finds and Aeterna does not
@@ -158,6 +161,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         Some(Instead::Cluster(options)) => cluster::run(options),
         Some(Instead::Catalog) => catalog::run(),
         Some(Instead::Access) => access::run(),
+        Some(Instead::Agents(options)) => agents::run(options),
         Some(Instead::Definitions(options)) => definitions::run(options),
         Some(Instead::Forge(options)) => forge::run(options),
         Some(Instead::Issues(options)) => issues::run(options),

@@ -1,0 +1,227 @@
+//! The tool `definitions`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use aeterna_index::query::regex::escaped;
+use aeterna_index::symbols::SymbolKind;
+
+use super::answer::{Answer, Group, Row};
+use super::api::{Api, Failure};
+use super::correct::{first_page, note_alerts};
+use super::cursor::Cursor;
+use super::listing::{View, write};
+use super::query::{filtered, split_name, symbol};
+use super::results::{Content, Page, Results};
+use super::rows::{self, indentation, one_line, pieces};
+use super::source::Source;
+use crate::api::search::{SearchResult, Symbol};
+
+/// Names in one call.
+const MAX_NAMES: usize = 10;
+/// Definitions are shown whole if there are at most this many for each name.
+const MAX_WHOLE: usize = 4;
+/// A type or module with more lines is shown as a list of its members.
+const MAX_TYPE_LINES: u32 = 60;
+
+/// Selects the definitions of some names among those that a search has matched.
+#[derive(Debug)]
+pub struct Names {
+    /// The names without qualifiers; `None` selects all definitions.
+    wanted: Option<Vec<String>>,
+}
+
+impl Names {
+    /// Selects the definitions with exactly these names.
+    pub fn exactly(names: Vec<String>) -> Self {
+        Self { wanted: Some(names) }
+    }
+
+    fn selects(&self, symbol: &Symbol) -> bool {
+        let Some(wanted) = &self.wanted else { return true };
+        // The receiver of a method and the type of an `impl` block are uses.
+        symbol.kind != SymbolKind::Impl.as_str() && wanted.iter().any(|name| is_named(symbol, name))
+    }
+
+    /// Returns the selected definitions of a result.
+    pub fn symbols<'a>(&'a self, result: &'a SearchResult) -> impl Iterator<Item = &'a Symbol> {
+        let all = result.chunks.iter().flat_map(|chunk| &chunk.symbols);
+        all.filter(|symbol| self.selects(symbol))
+    }
+
+    fn all<'a>(&'a self, page: &'a Page) -> impl Iterator<Item = &'a Symbol> {
+        page.found.results.iter().flat_map(|result| self.symbols(result))
+    }
+
+    /// Returns the line with the name of each selected definition, below the name of its type.
+    pub fn signatures(&self, result: &SearchResult, context: u64) -> Option<Group<Vec<Row>>> {
+        let by_line: BTreeMap<u32, &Symbol> =
+            self.symbols(result).map(|symbol| (symbol.range.start.line, symbol)).collect();
+        let mut group =
+            rows::selected(result, context, |_, range| by_line.contains_key(&range.start.line))?;
+        for row in &mut group.rows {
+            let symbol = row.line.and_then(|line| by_line.get(&line));
+            row.scope = symbol.and_then(|symbol| container_heading(symbol, &row.text));
+        }
+        Some(group)
+    }
+}
+
+/// The name of a namespace can contain outer ones, as `Acme.Net` does.
+fn is_named(symbol: &Symbol, name: &str) -> bool {
+    let before = symbol.name.strip_suffix(name);
+    before.is_some_and(|before| before.is_empty() || before.ends_with(['.', ':', '\\']))
+}
+
+/// Returns `in Type`, unless the definition's line names the type.
+fn container_heading(symbol: &Symbol, line: &str) -> Option<String> {
+    let container = symbol.container.as_ref().filter(|container| !line.contains(*container))?;
+    Some(format!("in {}", one_line(container)))
+}
+
+/// Finds the definitions of names that are separated by commas. If there are none, it tries the names without their
+/// qualifiers, and then similar names.
+pub async fn definitions(
+    api: &impl Api,
+    (text, filter, context): (&str, Option<&str>, u64),
+    mut answer: Answer,
+    from: Option<Cursor>,
+) -> Result<String, Failure> {
+    let typed = split_list(text)?;
+    let content = Content::Lines(context);
+    let bare: Vec<String> = typed.iter().map(|name| split_name(name).1).collect();
+    let names = Names::exactly(bare.clone());
+    let mut queries = vec![exact_query(&typed), exact_query(&bare)];
+    queries.dedup();
+    for query in queries {
+        let page = first_page(api, &filtered(&query, filter)?, content, &mut answer).await?;
+        let has_more = page.found.next_cursor.is_some();
+        let count = names.all(&page).count();
+        if count == 0 && !has_more {
+            answer.note(format!("no definition is named exactly {}", typed.join(" or ")));
+            continue;
+        }
+        for (typed, bare) in typed.iter().zip(&bare).filter(|_| !has_more) {
+            if !names.all(&page).any(|symbol| is_named(symbol, bare)) {
+                answer.note(format!("no definition is named exactly {typed}"));
+            }
+        }
+        let view = match has_more || count > MAX_WHOLE * typed.len() {
+            true => {
+                answer.note("first lines only: qualify the name or add a filter".to_owned());
+                View::Signatures(names)
+            }
+            false => View::Definitions(names),
+        };
+        return show(api, page, &view, answer, from).await;
+    }
+    let similar = any_of(bare.iter().map(|name| symbol(name)));
+    let page = first_page(api, &filtered(&similar, filter)?, content, &mut answer).await?;
+    show(api, page, &View::Signatures(Names { wanted: None }), answer, from).await
+}
+
+async fn show(
+    api: &impl Api,
+    page: Page,
+    view: &View,
+    mut answer: Answer,
+    from: Option<Cursor>,
+) -> Result<String, Failure> {
+    note_alerts(api, &page, &mut answer).await?;
+    let results = Results::new(api, page, &mut answer).await?;
+    write(api, results, view, answer, from).await
+}
+
+/// Splits at commas, except those between type arguments as in `Map<K, V>::get`.
+fn split_list(text: &str) -> Result<Vec<String>, Failure> {
+    let mut depth = 0usize;
+    let parts = text.split(|c| {
+        match c {
+            '<' => depth += 1,
+            '>' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        c == ',' && depth == 0
+    });
+    let names: Vec<String> =
+        parts.map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect();
+    match (1..=MAX_NAMES).contains(&names.len()) {
+        true => Ok(names),
+        false => Err(Failure(format!("`name` must have 1 to {MAX_NAMES} names between commas"))),
+    }
+}
+
+/// Returns a query for at least the definitions of these names. With a qualifier, the query language can only match
+/// parts of names, so [`Names`] has to select among its results.
+pub fn exact_query(names: &[String]) -> String {
+    let terms = names.iter().map(|name| match split_name(name) {
+        (Some(_), _) => symbol(name),
+        (None, last) => format!("sym:/^{}$/", escaped(&last)),
+    });
+    format!("{} case:yes", any_of(terms))
+}
+
+fn any_of(terms: impl Iterator<Item = String>) -> String {
+    format!("({})", terms.collect::<Vec<_>>().join(" OR "))
+}
+
+/// Returns the lines of definitions, without blank lines and common indentation.
+pub fn bodies<'a>(
+    source: &Source,
+    symbols: impl Iterator<Item = &'a Symbol>,
+    context: u64,
+) -> Vec<Row> {
+    let lines: Vec<&str> = source.text.lines().collect();
+    let text = |line: u32| lines.get((line as usize).checked_sub(1)?).copied();
+    let context = u32::try_from(context).unwrap_or_default();
+    let mut shown = BTreeSet::new();
+    let mut rows = Vec::new();
+    for symbol in symbols {
+        let (mut numbers, omission) = line_numbers(source, symbol, context);
+        numbers.retain(|line| shown.insert(*line));
+        let numbered = numbers.into_iter().filter_map(|line| Some((line, text(line)?)));
+        let numbered: Vec<_> = numbered.filter(|(_, text)| !text.trim().is_empty()).collect();
+        let indent = indentation(numbered.iter().map(|(_, text)| *text));
+        let scope = container_heading(symbol, text(symbol.range.start.line).unwrap_or_default());
+        let body = numbered
+            .into_iter()
+            .flat_map(|(line, text)| pieces(line as usize, text.get(indent..).unwrap_or(text)));
+        let body = body.chain(omission.map(Row::plain));
+        rows.extend(body.map(|row| Row { scope: scope.clone(), ..row }));
+    }
+    rows
+}
+
+/// Returns the lines to show of a definition, and a remark if they are only a part of it.
+fn line_numbers(source: &Source, symbol: &Symbol, context: u32) -> (BTreeSet<u32>, Option<String>) {
+    let line = symbol.range.start.line;
+    let around =
+        |first: u32, last: u32| first.saturating_sub(context)..=last.saturating_add(context);
+    let mut definitions = source.definitions.iter().enumerate();
+    let Some((index, definition)) = definitions.find(|(_, one)| {
+        one.line == line && one.name == symbol.name && one.kind != SymbolKind::Impl
+    }) else {
+        return (around(line, line).collect(), None);
+    };
+    let (first, last) = (*definition.extent.start(), *definition.extent.end());
+    let members = source.definitions.iter().filter(|one| one.container == Some(index));
+    let members: Vec<u32> = members.map(|member| member.line).collect();
+    let is_long = last.saturating_sub(first) >= MAX_TYPE_LINES;
+    if definition.kind.is_callable() || members.is_empty() || !is_long {
+        return (around(first, last).collect(), None);
+    }
+    let remark = format!("(members only: read lines {first}-{last} for all of it)");
+    (around(line, line).chain(members).collect(), Some(remark))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn names_are_separated_by_commas() {
+        assert_eq!(split_list("a, Map<K, V>::get,b,").unwrap(), ["a", "Map<K, V>::get", "b"]);
+        assert!(split_list(",").is_err());
+        assert!(split_list(&"a,".repeat(MAX_NAMES + 1)).is_err());
+    }
+}

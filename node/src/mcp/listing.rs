@@ -1,0 +1,189 @@
+//! Writes results into an answer, from a cursor on and until the answer is full.
+
+use std::collections::HashMap;
+
+use super::answer::{Answer, Group, Row};
+use super::api::{Api, Failure};
+use super::cursor::{Cursor, Digest, outdated};
+use super::definitions::{self, Names};
+use super::query::known_prefix;
+use super::references::Uses;
+use super::results::{Content, Results, Section};
+use super::rows::{self, one_line};
+use super::shorten::{best_first, shorten};
+use super::source::Sources;
+use crate::api::search::{Count, Relation, SearchResult};
+
+/// With more results than this, each gets [`FEW_MATCHES`].
+const FEW_FILES: usize = 3;
+/// Matching lines that are shown of a file among many, among few, and of a generated one.
+const FEW_MATCHES: usize = 10;
+const MANY_MATCHES: usize = 30;
+const GENERATED_MATCHES: usize = 2;
+/// The best results of `search`, whose lines get the names of their functions.
+const FILES_WITH_SCOPES: usize = 3;
+
+/// What is shown of each result.
+#[derive(Debug)]
+pub enum View {
+    /// Matching lines.
+    Matches,
+    /// Lines that use a name.
+    Uses(Uses),
+    /// The first line of each definition of some names.
+    Signatures(Names),
+    /// Each definition of some names, whole.
+    Definitions(Names),
+    /// Paths.
+    Paths,
+}
+
+impl View {
+    /// Returns the rows of a result; `None` if nothing of it belongs in the answer.
+    async fn group(
+        &self,
+        api: &impl Api,
+        (result, context): (&SearchResult, u64),
+        sources: &mut Sources,
+        answer: &mut Answer,
+    ) -> Option<Group<Vec<Row>>> {
+        match self {
+            Self::Matches => Some(rows::matches(result, context)),
+            Self::Uses(uses) => uses.group(result, context),
+            Self::Signatures(names) => names.signatures(result, context),
+            Self::Definitions(names) => {
+                let signatures = names.signatures(result, context)?;
+                let Some(source) = sources.read(api, result, answer).await else {
+                    return Some(signatures);
+                };
+                let rows = definitions::bodies(&source, names.symbols(result), context);
+                Some(Group { rows, ..signatures })
+            }
+            Self::Paths => Some(rows::path(result)),
+        }
+    }
+
+    /// Returns the number of matching lines that are shown of a file. `files` is the number of results, if known.
+    fn cap(&self, section: Section, files: Option<usize>) -> Option<usize> {
+        match (self, section, files) {
+            (Self::Definitions(_) | Self::Paths, ..) | (_, _, Some(1)) => None,
+            (_, Section::Generated, _) => Some(GENERATED_MATCHES),
+            (Self::Uses(_), ..) | (_, _, Some(..=FEW_FILES)) => Some(MANY_MATCHES),
+            _ => Some(FEW_MATCHES),
+        }
+    }
+
+    fn names_scopes(&self, section: Section, position: usize) -> bool {
+        match self {
+            _ if section == Section::Generated => false,
+            Self::Matches => position < FILES_WITH_SCOPES,
+            Self::Uses(_) => true,
+            Self::Signatures(_) | Self::Definitions(_) | Self::Paths => false,
+        }
+    }
+}
+
+/// Writes the results after a cursor, and returns the text of the answer.
+pub async fn write(
+    api: &impl Api,
+    mut results: Results,
+    view: &View,
+    mut answer: Answer,
+    from: Option<Cursor>,
+) -> Result<String, Failure> {
+    let from = from.unwrap_or_default();
+    let context = match results.content {
+        Content::Lines(context) => context,
+        Content::None => 0,
+    };
+    let mut digest = Digest::default().with(&[&results.query, &context.to_string()]);
+    let mut is_checked = from == Cursor::default();
+    let mut sources = Sources::default();
+    let mut versions = Versions::default();
+    let mut count = 0;
+    let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
+    while let Some((result, section)) = results.next(api, &mut answer).await? {
+        let (position, before) = (count, digest);
+        count += 1;
+        let object = result.object.as_deref().unwrap_or_default();
+        digest = digest.with(&[&result.repository, &result.path, object]);
+        let revision = versions.revision_to_name(&result);
+        if position < from.results {
+            continue;
+        }
+        let group = view.group(api, (&result, context), &mut sources, &mut answer).await;
+        let cap = view.cap(section, results.few);
+        // A cursor into a result counts its rows, so their number and order must not change either.
+        let length = group.as_ref().map(|group| group.rows.len());
+        let within = digest.with(&[&format!("{length:?} {cap:?}")]);
+        let cursor = |rows, is_for_one_file| Cursor {
+            results: position,
+            rows,
+            digest: if rows > 0 { within } else { before }.short(),
+            is_for_one_file,
+        };
+        let skipped = if position == from.results { from.rows } else { 0 };
+        if !is_checked && cursor(skipped, from.is_for_one_file) != from {
+            return Err(outdated());
+        }
+        is_checked = true;
+        let Some(Group { mut title, mut rows }) = group else { continue };
+        if let Some(cap) = cap {
+            if context == 0 {
+                rows = best_first(&result, rows, cap);
+            }
+            if !from.is_for_one_file {
+                shorten(&mut rows, cap, context, |rows| cursor(rows, true));
+            }
+        }
+        if view.names_scopes(section, position)
+            && rows.iter().any(|row| row.line.is_some())
+            && let Some(source) = sources.read(api, &result, &mut answer).await
+        {
+            for row in &mut rows {
+                row.scope = row.line.and_then(|line| source.scope(line));
+            }
+        }
+        if let Some(path) = prefix.as_ref().and_then(|prefix| title.strip_prefix(prefix)) {
+            title = path.to_owned();
+        }
+        if let Some(revision) = revision {
+            title.push_str(&format!(" (revision {})", one_line(revision)));
+        }
+        if section == Section::Generated {
+            title.push_str(" (generated)");
+        }
+        if let Some(rows) = answer.add(Group { title, rows }, skipped) {
+            let shown = match from.is_for_one_file {
+                true => "The file has more matches".to_owned(),
+                false => format!("{position} of {} results so far", describe(results.total)),
+            };
+            return Ok(answer.cut(&shown, cursor(rows, from.is_for_one_file)));
+        }
+        if from.is_for_one_file {
+            break;
+        }
+    }
+    if is_checked { Ok(answer.whole()) } else { Err(outdated()) }
+}
+
+/// Returns `7` or `at least 7`.
+pub fn describe(count: Count) -> String {
+    match count.relation {
+        Relation::Eq => count.value.to_string(),
+        Relation::Gte => format!("at least {}", count.value),
+    }
+}
+
+/// The first content that was seen at each path of each repository.
+#[derive(Debug, Default)]
+struct Versions(HashMap<(String, String), Option<String>>);
+
+impl Versions {
+    /// Returns the revision of a result if an earlier one has the same path and another content.
+    fn revision_to_name<'a>(&mut self, result: &'a SearchResult) -> Option<&'a str> {
+        let key = (result.repository.clone(), result.path.clone());
+        let first = self.0.entry(key).or_insert_with(|| result.object.clone());
+        result.branches.first().map(String::as_str).filter(|_| *first != result.object)
+    }
+}

@@ -1,0 +1,160 @@
+//! Fetches the results of a query page by page, with generated files last.
+
+use std::collections::VecDeque;
+
+use super::answer::Answer;
+use super::api::{Api, Call, Failure, ask};
+use super::gaps::Gaps;
+use super::query::{lists_files, restricted};
+use crate::api::search::{Count, ResultType, SearchAnswer, SearchParameters, SearchResult};
+
+/// The content that results come with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Content {
+    /// Matching lines, each with this many lines around it.
+    Lines(u64),
+    /// Paths only.
+    None,
+}
+
+/// A page of results, with its query.
+#[derive(Debug)]
+pub struct Page {
+    pub query: String,
+    pub content: Content,
+    pub found: SearchAnswer,
+}
+
+impl Page {
+    /// Fetches the first page of a query.
+    pub async fn first(api: &impl Api, query: &str, content: Content) -> Result<Self, Failure> {
+        let found = search(api, parameters(query, content)).await?;
+        Ok(Self { query: query.to_owned(), content, found })
+    }
+
+    /// Whether the query has no results.
+    pub fn is_empty(&self) -> bool {
+        self.found.results.is_empty() && self.found.next_cursor.is_none()
+    }
+}
+
+/// Fetches at most `size` results of a query, without their content.
+pub async fn sample(api: &impl Api, query: &str, size: i64) -> Result<SearchAnswer, Failure> {
+    search(api, SearchParameters { page_size: Some(size), ..parameters(query, Content::None) })
+        .await
+}
+
+fn parameters(query: &str, content: Content) -> SearchParameters {
+    let (context, chunks) = match content {
+        Content::Lines(0) => (None, None),
+        Content::Lines(context) => (Some(i64::try_from(context).unwrap_or(i64::MAX)), None),
+        Content::None => (None, Some(false)),
+    };
+    SearchParameters { q: query.to_owned(), context, chunks, ..SearchParameters::default() }
+}
+
+async fn search(api: &impl Api, parameters: SearchParameters) -> Result<SearchAnswer, Failure> {
+    ask(api, Call::Search(Box::new(parameters))).await
+}
+
+/// The section of an answer that a result belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Section {
+    /// Matches.
+    Main,
+    /// Matches in generated files, if other files match too.
+    Generated,
+}
+
+/// The unread results of one section.
+#[derive(Debug)]
+struct Queue {
+    section: Section,
+    query: String,
+    results: VecDeque<SearchResult>,
+    next_page: Option<String>,
+}
+
+/// The results of a query, in the order in which they are shown.
+#[derive(Debug)]
+pub struct Results {
+    pub query: String,
+    pub content: Content,
+    /// Number of all results.
+    pub total: Count,
+    /// Number of results, if the first page has them all.
+    pub few: Option<usize>,
+    queues: VecDeque<Queue>,
+    gaps: Gaps,
+}
+
+impl Results {
+    /// Starts from the first page of a query, and notes what the search left out.
+    pub async fn new(api: &impl Api, page: Page, answer: &mut Answer) -> Result<Self, Failure> {
+        let found = &page.found;
+        let are_symbols = found.results.first().is_some_and(|one| one.kind == ResultType::Symbol);
+        let mut results = Self {
+            query: page.query.clone(),
+            content: page.content,
+            total: if are_symbols { found.stats.match_count } else { found.stats.document_count },
+            few: found.next_cursor.is_none().then_some(found.results.len()),
+            queues: VecDeque::new(),
+            gaps: Gaps::of_first_page(api, &page, answer).await,
+        };
+        match results.split(api).await? {
+            Some((written, generated)) => {
+                results.push(Section::Main, written, answer);
+                results.push(Section::Generated, generated, answer);
+            }
+            None => results.push(Section::Main, page, answer),
+        }
+        Ok(results)
+    }
+
+    /// Searches hand-written and generated files separately, if both kinds match.
+    async fn split(&self, api: &impl Api) -> Result<Option<(Page, Page)>, Failure> {
+        let is_single = self.few.is_some_and(|count| count < 2);
+        if is_single || !lists_files(&self.query) {
+            return Ok(None);
+        }
+        let (Some(written), Some(generated)) =
+            (restricted(&self.query, "-is:generated"), restricted(&self.query, "is:generated"))
+        else {
+            return Ok(None);
+        };
+        let generated = Page::first(api, &generated, self.content).await?;
+        if generated.is_empty() {
+            return Ok(None);
+        }
+        let written = Page::first(api, &written, self.content).await?;
+        Ok((!written.is_empty()).then_some((written, generated)))
+    }
+
+    fn push(&mut self, section: Section, Page { query, found, .. }: Page, answer: &mut Answer) {
+        self.gaps.note(&found, answer);
+        let (results, next_page) = (found.results.into(), found.next_cursor);
+        self.queues.push_back(Queue { section, query, results, next_page });
+    }
+
+    /// Returns the next result, and notes what further pages left out.
+    pub async fn next(
+        &mut self,
+        api: &impl Api,
+        answer: &mut Answer,
+    ) -> Result<Option<(SearchResult, Section)>, Failure> {
+        while let Some(queue) = self.queues.front_mut() {
+            if let Some(result) = queue.results.pop_front() {
+                return Ok(Some((result, queue.section)));
+            }
+            let Some(cursor) = queue.next_page.take() else {
+                self.queues.pop_front();
+                continue;
+            };
+            let first = parameters(&queue.query, self.content);
+            let found = search(api, SearchParameters { cursor: Some(cursor), ..first }).await?;
+            self.gaps.note(&found, answer);
+            (queue.results, queue.next_page) = (found.results.into(), found.next_cursor);
+        }
+        Ok(None)
+    }
+}

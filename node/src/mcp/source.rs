@@ -1,0 +1,143 @@
+//! Reads the files of results and finds the extents of their definitions, which a search does not return.
+
+use std::ops::RangeInclusive;
+
+use aeterna_index::languages::Language;
+use aeterna_index::symbols::{Extractor, Limits, SymbolKind};
+use tokio::task::spawn_blocking;
+
+use super::answer::Answer;
+use super::api::{Api, Call, Failure, Location, ask};
+use super::rows::one_line;
+use crate::api::repos::File;
+use crate::api::search::SearchResult;
+
+/// Files that are read for one answer.
+const MAX_FILES: usize = 60;
+/// Size of the largest file that is parsed.
+const MAX_BYTES: usize = 4 << 20;
+/// Definitions that are kept of one file.
+const MAX_DEFINITIONS: usize = 20_000;
+
+/// A definition in a file. Lines count from 1.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Definition {
+    pub name: String,
+    pub kind: SymbolKind,
+    /// Index of the enclosing definition.
+    pub container: Option<usize>,
+    /// Line of the name.
+    pub line: u32,
+    pub extent: RangeInclusive<u32>,
+}
+
+/// A file with its definitions.
+#[derive(Debug)]
+pub struct Source {
+    pub text: String,
+    pub definitions: Vec<Definition>,
+}
+
+impl Source {
+    fn parse(language: Language, text: String) -> Result<Self, Failure> {
+        let limits = Limits { size: MAX_BYTES, symbols: MAX_DEFINITIONS, ..Limits::default() };
+        let symbols = Extractor::new()
+            .extract(language, text.as_bytes(), &limits)
+            .map_err(|_| Failure("it is too large or too complex to parse".to_owned()))?;
+        let line_ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
+        let line = |offset: u32| line_ends.partition_point(|end| *end < offset as usize) as u32 + 1;
+        let definitions = symbols.iter().map(|symbol| {
+            let name = text.get(symbol.name.start as usize..symbol.name.end as usize);
+            Definition {
+                name: one_line(name.unwrap_or_default()),
+                kind: symbol.kind,
+                container: symbol.container.map(|index| index as usize),
+                line: line(symbol.name.start),
+                extent: line(symbol.extent.start)..=line(symbol.extent.end.saturating_sub(1)),
+            }
+        });
+        Ok(Self { definitions: definitions.collect(), text })
+    }
+
+    /// Returns the heading for a line, such as `in Parser.next 40-62`: the innermost function around it, or else the
+    /// innermost type or constant. The line with a definition's own name needs none.
+    pub fn scope(&self, line: u32) -> Option<String> {
+        let encloses = |one: &&Definition| {
+            one.extent.contains(&line) && one.extent.start() < one.extent.end() && !is_module(one)
+        };
+        let around = self.definitions.iter().filter(encloses);
+        let inner = around
+            .min_by_key(|one| (!one.kind.is_callable(), one.extent.end() - one.extent.start()))
+            .filter(|inner| inner.line != line)?;
+        let outer = inner.container.and_then(|index| self.definitions.get(index));
+        let outer = outer.filter(|outer| !is_module(outer));
+        let outer = outer.map_or(String::new(), |outer| format!("{}.", outer.name));
+        Some(format!("in {outer}{} {}-{}", inner.name, inner.extent.start(), inner.extent.end()))
+    }
+}
+
+fn is_module(definition: &Definition) -> bool {
+    matches!(definition.kind, SymbolKind::Module | SymbolKind::Namespace)
+}
+
+/// Reads the files for one answer.
+#[derive(Debug, Default)]
+pub struct Sources {
+    read: usize,
+}
+
+impl Sources {
+    /// Returns the file of a result, if its language has definitions. A failure becomes a note, since the matching
+    /// lines are still right without it.
+    pub async fn read(
+        &mut self,
+        api: &impl Api,
+        result: &SearchResult,
+        answer: &mut Answer,
+    ) -> Option<Source> {
+        let language = result.language.as_deref().and_then(Language::from_name);
+        let language = language.filter(|language| Extractor::supports(*language))?;
+        if result.page.is_some() || result.path_base64.is_some() {
+            return None;
+        }
+        if self.read == MAX_FILES {
+            answer.note(format!("functions are named in the first {MAX_FILES} files only"));
+            return None;
+        }
+        self.read += 1;
+        let source = fetch(api, result, language).await;
+        let path = one_line(&result.path);
+        source.map_err(|error| answer.note(format!("no functions shown for {path}: {error}"))).ok()
+    }
+}
+
+async fn fetch(
+    api: &impl Api,
+    result: &SearchResult,
+    language: Language,
+) -> Result<Source, Failure> {
+    let location = Location {
+        repository: result.repository.clone(),
+        path: result.path.clone(),
+        revision: Some(result.commit.clone()),
+    };
+    let file: File = ask(api, Call::File(location)).await?;
+    let parsed = spawn_blocking(move || Source::parse(language, file.content)).await;
+    parsed.map_err(|error| Failure(format!("the parser failed: {error}")))?
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn a_line_is_in_its_innermost_function_or_type() {
+        let text =
+            "use a;\nstruct A {\n    x: u8,\n}\nimpl A {\n    fn b() {\n        c();\n    }\n}\n";
+        let source = Source::parse(Language::from_name("Rust").unwrap(), text.to_owned()).unwrap();
+        let scopes = [1, 3, 6, 7].map(|line| source.scope(line));
+        let scopes = scopes.each_ref().map(Option::as_deref);
+        assert_eq!(scopes, [None, Some("in A 2-4"), None, Some("in A.b 6-8")]);
+    }
+}
