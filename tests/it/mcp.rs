@@ -340,10 +340,7 @@ fn agents_have_the_permissions_of_their_token() {
             ("references", json!({"name": "needle"})),
         ] {
             let found = agent.call(tool, &arguments).unwrap();
-            assert!(
-                !found.contains("b.rs") && !found.contains("classified\n"),
-                "{tool}: {found}"
-            );
+            assert!(!found.contains("b.rs") && !found.contains("classified\n"), "{tool}: {found}");
         }
         assert_eq!(agent.call("list", &json!({})).unwrap(), "owner/open");
         // The error is the same as for a missing repository.

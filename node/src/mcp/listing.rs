@@ -43,11 +43,13 @@ impl View {
     async fn group(
         &self,
         api: &impl Api,
-        (result, context): (&SearchResult, u64),
+        (result, section, context): (&SearchResult, Section, u64),
         sources: &mut Sources,
         answer: &mut Answer,
     ) -> Option<Group<Vec<Row>>> {
         match self {
+            // All lines of a passage are shown, with or without words of the question.
+            _ if section == Section::Related => Some(rows::matches(result, u64::MAX)),
             Self::Matches => Some(rows::matches(result, context)),
             Self::Uses(uses) => uses.group(result, context),
             Self::Signatures(names) => names.signatures(result, context),
@@ -66,7 +68,9 @@ impl View {
     /// Returns the number of matching lines that are shown of a file. `files` is the number of results, if known.
     fn cap(&self, section: Section, files: Option<usize>) -> Option<usize> {
         match (self, section, files) {
-            (Self::Definitions(_) | Self::Paths, ..) | (_, _, Some(1)) => None,
+            (Self::Definitions(_) | Self::Paths, ..)
+            | (_, Section::Related, _)
+            | (_, _, Some(1)) => None,
             (_, Section::Generated, _) => Some(GENERATED_MATCHES),
             (Self::Uses(_), ..) | (_, _, Some(..=FEW_FILES)) => Some(MANY_MATCHES),
             _ => Some(FEW_MATCHES),
@@ -111,7 +115,7 @@ pub async fn write(
         if position < from.results {
             continue;
         }
-        let group = view.group(api, (&result, context), &mut sources, &mut answer).await;
+        let group = view.group(api, (&result, section, context), &mut sources, &mut answer).await;
         let cap = view.cap(section, results.few);
         // A cursor into a result counts its rows, so their number and order must not change either.
         let length = group.as_ref().map(|group| group.rows.len());
@@ -150,9 +154,11 @@ pub async fn write(
         if let Some(revision) = revision {
             title.push_str(&format!(" (revision {})", one_line(revision)));
         }
-        if section == Section::Generated {
-            title.push_str(" (generated)");
-        }
+        title.push_str(match section {
+            Section::Main => "",
+            Section::Generated => " (generated)",
+            Section::Related => " (related, not exact)",
+        });
         if let Some(rows) = answer.add(Group { title, rows }, skipped) {
             let shown = match from.is_for_one_file {
                 true => "The file has more matches".to_owned(),

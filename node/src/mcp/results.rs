@@ -2,10 +2,13 @@
 
 use std::collections::VecDeque;
 
+use aeterna_index::search::{Intent, intent};
+
 use super::answer::Answer;
 use super::api::{Api, Call, Failure, ask};
 use super::gaps::Gaps;
 use super::query::{lists_files, restricted};
+use crate::api::question::SearchMode;
 use crate::api::search::{Count, ResultType, SearchAnswer, SearchParameters, SearchResult};
 
 /// The content that results come with.
@@ -53,8 +56,29 @@ fn parameters(query: &str, content: Content) -> SearchParameters {
     SearchParameters { q: query.to_owned(), context, chunks, ..SearchParameters::default() }
 }
 
-async fn search(api: &impl Api, parameters: SearchParameters) -> Result<SearchAnswer, Failure> {
-    ask(api, Call::Search(Box::new(parameters))).await
+/// Searches without related results, unless the parameters or the query ask for them.
+async fn search(api: &impl Api, mut parameters: SearchParameters) -> Result<SearchAnswer, Failure> {
+    if parameters.mode.is_some() || intent(&parameters.q) != Intent::Either {
+        return ask(api, Call::Search(Box::new(parameters))).await;
+    }
+    parameters.mode = Some(SearchMode::Exact);
+    match ask(api, Call::Search(Box::new(parameters.clone()))).await {
+        // `aeterna mcp` may be newer than its server, which then searches exactly anyway.
+        Err(Failure(text)) if text.contains("unknown field `mode`") => {
+            ask(api, Call::Search(Box::new(SearchParameters { mode: None, ..parameters }))).await
+        }
+        found => found,
+    }
+}
+
+/// Fetches the `size` files that answer a query best, if it is read as a question.
+pub async fn best_answers(api: &impl Api, query: &str, size: i64) -> Result<Page, Failure> {
+    let content = Content::Lines(0);
+    let (mode, page_size) = (Some(SearchMode::Question), Some(size));
+    let mut found =
+        search(api, SearchParameters { mode, page_size, ..parameters(query, content) }).await?;
+    found.next_cursor = None;
+    Ok(Page { query: query.to_owned(), content, found })
 }
 
 /// The section of an answer that a result belongs to.
@@ -64,6 +88,8 @@ pub enum Section {
     Main,
     /// Matches in generated files, if other files match too.
     Generated,
+    /// Files with the best passages for a question, which are not matches.
+    Related,
 }
 
 /// The unread results of one section.
@@ -73,6 +99,13 @@ struct Queue {
     query: String,
     results: VecDeque<SearchResult>,
     next_page: Option<String>,
+}
+
+impl Queue {
+    fn fill(&mut self, found: SearchAnswer) {
+        let results = if self.section == Section::Related { found.related } else { found.results };
+        (self.results, self.next_page) = (results.into(), found.next_cursor);
+    }
 }
 
 /// The results of a query, in the order in which they are shown.
@@ -101,6 +134,10 @@ impl Results {
             queues: VecDeque::new(),
             gaps: Gaps::of_first_page(api, &page, answer).await,
         };
+        if !page.found.related.is_empty() {
+            results.append_related(page, answer);
+            return Ok(results);
+        }
         match results.split(api).await? {
             Some((written, generated)) => {
                 results.push(Section::Main, written, answer);
@@ -109,6 +146,12 @@ impl Results {
             None => results.push(Section::Main, page, answer),
         }
         Ok(results)
+    }
+
+    /// Appends the related results of a page.
+    pub fn append_related(&mut self, page: Page, answer: &mut Answer) {
+        self.total.value += page.found.related.len() as u64;
+        self.push(Section::Related, page, answer);
     }
 
     /// Searches hand-written and generated files separately, if both kinds match.
@@ -132,8 +175,9 @@ impl Results {
 
     fn push(&mut self, section: Section, Page { query, found, .. }: Page, answer: &mut Answer) {
         self.gaps.note(&found, answer);
-        let (results, next_page) = (found.results.into(), found.next_cursor);
-        self.queues.push_back(Queue { section, query, results, next_page });
+        let mut queue = Queue { section, query, results: VecDeque::new(), next_page: None };
+        queue.fill(found);
+        self.queues.push_back(queue);
     }
 
     /// Returns the next result, and notes what further pages left out.
@@ -153,7 +197,7 @@ impl Results {
             let first = parameters(&queue.query, self.content);
             let found = search(api, SearchParameters { cursor: Some(cursor), ..first }).await?;
             self.gaps.note(&found, answer);
-            (queue.results, queue.next_page) = (found.results.into(), found.next_cursor);
+            queue.fill(found);
         }
         Ok(None)
     }

@@ -1,14 +1,22 @@
 //! The tool `search`.
 
-use aeterna_index::search::together;
+use aeterna_index::search::{Intent, intent, together};
 
 use super::answer::Answer;
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
 use super::listing::{View, describe, write};
-use super::results::{Content, Page, Results};
-use crate::api::search::{Count, Relation};
+use super::query::refuse_count;
+use super::results::{Content, Page, Results, best_answers, sample};
+use crate::api::search::{Count, Relation, SearchResult};
+
+/// Words that match fewer files than this are also read as a question.
+const ENOUGH_FILES: usize = 3;
+/// Files that are shown for a question, unless it has `patterntype:question`. Matches count towards them.
+const ANSWERS: i64 = 5;
+/// First words of a question.
+const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who", "why"];
 
 /// Searches with the agent's query.
 pub async fn search(
@@ -17,15 +25,80 @@ pub async fn search(
     mut answer: Answer,
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
-    let mut page = first_page(api, query, Content::Lines(context), &mut answer).await?;
-    note_alerts(api, &page, &mut answer).await?;
+    refuse_count(query)?;
+    let content = Content::Lines(context);
+    let results = match as_question(api, query, content).await? {
+        Some(page) => {
+            note_alerts(api, &page, &mut answer).await?;
+            Results::new(api, page, &mut answer).await?
+        }
+        None => matches(api, query, content, &mut answer).await?,
+    };
+    write(api, results, &View::Matches, answer, from).await
+}
+
+/// Returns the first page for a query that is a question. Files that have all words of "how does it expire" are mostly
+/// just long, so such a query is not searched exactly, unless a file has it as a phrase or nothing answers it.
+async fn as_question(
+    api: &impl Api,
+    query: &str,
+    content: Content,
+) -> Result<Option<Page>, Failure> {
+    match intent(query) {
+        Intent::Question => return Ok(Some(Page::first(api, query, content).await?)),
+        Intent::Either if begins_like_a_question(query) => {}
+        Intent::Either | Intent::Exact => return Ok(None),
+    }
+    if let Some(readings) = together(query)
+        && !sample(api, &readings.phrase, 1).await?.results.is_empty()
+    {
+        return Ok(None);
+    }
+    // The exact search that follows a failure reports it.
+    let page = best_answers(api, query, ANSWERS).await.ok();
+    Ok(page.filter(|page| !page.found.related.is_empty()))
+}
+
+fn begins_like_a_question(query: &str) -> bool {
+    let first = query.split_whitespace().find(|word| !word.contains(':'));
+    first.is_some_and(|first| QUESTION_WORDS.iter().any(|word| word.eq_ignore_ascii_case(first)))
+}
+
+/// Returns the matches of a query. If its words are no phrase and match few files, files with most of them follow.
+async fn matches(
+    api: &impl Api,
+    query: &str,
+    content: Content,
+    answer: &mut Answer,
+) -> Result<Results, Failure> {
+    let page = first_page(api, query, content, answer).await?;
+    note_alerts(api, &page, answer).await?;
     if let Some(phrase) = as_phrase(api, &page).await? {
         let counts = (page.found.stats.document_count, phrase.found.stats.document_count);
         words_apart(counts).into_iter().for_each(|note| answer.note(note));
-        page = phrase;
+        return Results::new(api, phrase, answer).await;
     }
-    let results = Results::new(api, page, &mut answer).await?;
-    write(api, results, &View::Matches, answer, from).await
+    let related = related(api, &page, answer).await;
+    let mut results = Results::new(api, page, answer).await?;
+    related.into_iter().for_each(|page| results.append_related(page, answer));
+    Ok(results)
+}
+
+/// Returns the best files for the words of a page with few matches, without the files that match.
+async fn related(api: &impl Api, page: &Page, answer: &mut Answer) -> Option<Page> {
+    let matched = &page.found.results;
+    let has_few = matched.len() < ENOUGH_FILES && page.found.next_cursor.is_none();
+    if !has_few || intent(&page.query) != Intent::Either {
+        return None;
+    }
+    let best = best_answers(api, &page.query, ANSWERS).await;
+    let mut best =
+        best.map_err(|error| answer.note(format!("no related results: {error}"))).ok()?;
+    let is_match = |one: &SearchResult| {
+        matched.iter().any(|other| other.repository == one.repository && other.path == one.path)
+    };
+    best.found.related.retain(|one| !is_match(one));
+    Some(best)
 }
 
 /// Lists the results of a query that a tool has built.
