@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Kind of resource that an action is performed on: an entity type of `policies/schema.cedarschema`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ResourceKind {
     Repository,
@@ -28,7 +27,6 @@ pub enum Scope {
 
 macro_rules! actions {
     ($($(#[doc = $text:literal])+ $name:ident: $kind:ident, $scope:ident;)*) => {
-        /// An operation that policies allow or deny.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         pub enum Action {
             $($(#[doc = $text])+ $name,)*
@@ -60,43 +58,32 @@ actions! {
     ReadRepository: Repository, Search;
     /// Add a repository without a request.
     AddRepository: Tenant, Repositories;
-    /// Fetch a repository and index what changed.
     SyncRepository: Repository, Repositories;
-    /// Index a repository from scratch.
     ReindexRepository: Repository, Repositories;
-    /// Remove a repository.
     RemoveRepository: Repository, Repositories;
     /// Archive a repository, restore it, and keep it from being archived.
     ArchiveRepository: Repository, Repositories;
-    /// Ask for a repository to be added.
     RequestRepository: Request, Repositories;
-    /// View a request for a repository.
     ViewRequest: Request, Repositories;
-    /// Approve a request for a repository.
     ApproveRepository: Request, Repositories;
-    /// Reject a request for a repository.
     RejectRepository: Request, Repositories;
-    /// Create, list and revoke one's own tokens.
     ManageOwnTokens: Tenant, Administration;
-    /// Create, list and revoke the tokens of others.
     ManageTokens: Tenant, Administration;
     /// Add, test, rotate and remove credentials of git remotes.
     ManageCredentials: Tenant, Administration;
-    /// Connect forges, whose repositories are added by themselves.
-    ManageConnections: Tenant, Repositories;
-    /// View how much repositories are used.
-    ViewUsage: Tenant, Administration;
     /// Manage connections to forges, whose repositories are added automatically.
+    ManageConnections: Tenant, Repositories;
+    /// View usage statistics of repositories.
+    ViewUsage: Tenant, Administration;
+    /// Read and verify the audit log.
     ViewAudit: Tenant, Administration;
     /// Read the policies, and check decisions.
     ViewPolicies: Cluster, Administration;
-    /// Replace the policies.
     ChangePolicies: Cluster, Administration;
     /// See nodes and shards.
     ViewCluster: Cluster, Cluster;
     /// Move shards, drain and remove nodes.
     OperateCluster: Cluster, Cluster;
-    /// Read metrics.
     ViewMetrics: Cluster, Cluster;
 }
 

@@ -105,7 +105,6 @@ pub struct AuditRecord {
 }
 
 impl AuditRecord {
-    /// Creates the record of an event that follows `previous`. Long texts are truncated.
     pub fn new(event: AuditEvent, previous: Link) -> Self {
         let mut record = Self {
             sequence: previous.sequence.saturating_add(1),

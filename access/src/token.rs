@@ -35,7 +35,6 @@ pub struct TokenRecord {
     pub tenant: String,
     /// Principal that the token signs in.
     pub principal: String,
-    /// Purpose, as described by its owner.
     pub description: String,
     pub roles: BTreeSet<String>,
     pub groups: BTreeSet<String>,
@@ -52,13 +51,11 @@ pub struct TokenRecord {
     pub revoked_at: Option<OffsetDateTime>,
 }
 
-/// Properties of a token to create.
 #[derive(Clone, Debug)]
 pub struct NewToken {
     pub tenant: String,
     /// Principal that the token signs in.
     pub principal: String,
-    /// Purpose, as described by its owner.
     pub description: String,
     pub roles: BTreeSet<String>,
     pub groups: BTreeSet<String>,
@@ -141,7 +138,6 @@ pub enum TokenError {
 }
 
 impl PresentedToken {
-    /// Parses a token in the format of [`create`].
     pub fn parse(text: &str) -> Result<Self, TokenError> {
         Self::read(text).ok_or(TokenError::Malformed)
     }

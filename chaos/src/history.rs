@@ -50,13 +50,11 @@ pub(crate) struct Operation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Call {
-    /// Add a repository.
     Add(String),
     /// Index the newest commit of a repository.
     Sync(String),
     Show(String),
     Remove(String),
-    /// Search for all files of all repositories.
     Search {
         /// Whether the node must return an error instead of an incomplete answer.
         require_complete: bool,
@@ -110,7 +108,7 @@ pub(crate) enum Answer {
     Failed(String),
 }
 
-/// What a search found of a repository.
+/// The files that a search found in one repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Seen {
@@ -130,7 +128,6 @@ pub(crate) struct Push {
     pub(crate) repository: String,
     /// Counts from 1.
     pub(crate) number: u32,
-    /// The id in git.
     pub(crate) id: String,
     pub(crate) span: Span,
 }
@@ -171,7 +168,6 @@ pub(crate) struct View {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Ended {
     pub(crate) node: String,
-    /// The time when this was noticed.
     pub(crate) at: Micros,
     pub(crate) status: String,
 }

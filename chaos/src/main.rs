@@ -30,7 +30,7 @@ use clap::{Parser, Subcommand};
 
 use faults::Kind;
 
-/// Breaks a cluster of real nodes, and judges what its clients saw.
+/// Injects faults into a cluster of real nodes, and checks the answers that its clients got.
 #[derive(Parser)]
 #[command(name = "aeterna-chaos", max_term_width = 100)]
 struct Arguments {
@@ -40,43 +40,42 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Run a cluster for a while and break it all along
+    /// Run a cluster and inject faults
     Run(Box<Options>),
-    /// Judge a history again
+    /// Check a recorded history again
     Check {
-        /// The history of a run
+        /// History file of a run
         history: PathBuf,
-        /// Nodes that held a shard in it
+        /// Number of nodes that held each shard in that run
         #[arg(long, default_value_t = 1)]
         replicas: u32,
     },
 }
 
-/// How a run goes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
-    /// What everything that is left to chance follows from
+    /// Seed of all random choices
     #[arg(long)]
     seed: u64,
-    /// Minutes for which something is broken; start, end and checks come on top
+    /// Minutes during which faults are injected, excluding start, shutdown and checks
     #[arg(long)]
     minutes: f64,
-    /// Nodes of the cluster
+    /// Number of nodes
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(3..=20))]
     nodes: u8,
-    /// Nodes that hold a shard
+    /// Number of nodes that hold each shard
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=3))]
     replicas: u32,
-    /// Break only this, of all that can be broken
+    /// Inject only these kinds of faults
     #[arg(long, value_delimiter = ',')]
     only: Vec<Kind>,
-    /// The program `aeterna`
+    /// Path of the `aeterna` binary
     #[arg(long)]
     program: PathBuf,
     /// Folder of the run: logs, history, disks
     #[arg(long)]
     folder: PathBuf,
-    /// Where the report goes; its plot goes beside it. Default: `report.md` in the folder
+    /// Path of the report; its plot is written beside it. Default: `report.md` in the folder
     #[arg(long)]
     report: Option<PathBuf>,
     /// Address of the database

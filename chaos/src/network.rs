@@ -25,7 +25,6 @@ const LINK: &str = "eth0";
 type Task = Box<dyn FnOnce() + Send>;
 
 pub(crate) struct Host {
-    /// Address on the bridge.
     pub(crate) address: Ipv4Addr,
     tasks: Option<Sender<Task>>,
     thread: Option<JoinHandle<()>>,
@@ -104,7 +103,6 @@ impl Host {
         })?
     }
 
-    /// Ends [`Self::lose`].
     pub(crate) fn deliver(&self, to: Ipv4Addr) -> Result<()> {
         self.run(move || ip(&["neigh", "del", &to.to_string(), "dev", LINK]))?
     }

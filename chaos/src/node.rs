@@ -182,7 +182,6 @@ impl Node {
         Ok(())
     }
 
-    /// Ends [`Self::fill_disk`].
     pub(crate) fn free_disk(&self) -> Result<()> {
         fs::remove_file(self.data.join(FILLER)).context("cannot free a disk")
     }

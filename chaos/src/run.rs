@@ -67,7 +67,7 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
         world.history.wrong(format!("{error:#}"));
     }
     logs(&world);
-    // This is a whole build, which is not needed any more.
+    // The binary is large, and no longer needed.
     fs::remove_file(&plan.program)?;
     let entries = world.history.finish()?;
     let verdict = check::judge(&entries, rules(options.replicas));

@@ -14,7 +14,6 @@ const BACK: Duration = Duration::from_secs(60);
 const CONNECT: Duration = Duration::from_secs(1);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// A server that is restarted whenever it ends.
 pub(crate) struct Server {
     name: &'static str,
     address: SocketAddr,

@@ -22,7 +22,6 @@ pub(crate) const SHARDS: u32 = 24;
 pub(crate) const HEARTBEAT_TIMEOUT: u64 = 3;
 
 pub(crate) struct Plan {
-    /// Path of `aeterna`.
     pub(crate) program: PathBuf,
     pub(crate) folder: PathBuf,
     pub(crate) nodes: u8,

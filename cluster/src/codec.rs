@@ -9,7 +9,6 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-/// The only version that is written and read.
 pub const VERSION: u8 = 1;
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -37,7 +36,6 @@ pub enum CodecError {
     Contradiction(String),
 }
 
-/// Encodes a value in at most `limit` bytes.
 pub fn encode<T: Serialize + ?Sized>(value: &T, limit: usize) -> Result<Vec<u8>, CodecError> {
     let mut bytes = Bounded { bytes: vec![VERSION], limit, over: 0 };
     match serde_json::to_writer(&mut bytes, value) {
@@ -47,7 +45,6 @@ pub fn encode<T: Serialize + ?Sized>(value: &T, limit: usize) -> Result<Vec<u8>,
     }
 }
 
-/// Decodes a value of at most `limit` bytes.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8], limit: usize) -> Result<T, CodecError> {
     if bytes.len() > limit {
         return Err(CodecError::TooLarge { bytes: bytes.len(), limit });

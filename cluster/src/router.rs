@@ -23,7 +23,6 @@ const ASKED: usize = 4;
 /// Time limit for each of them.
 const PULL_DEADLINE: Duration = Duration::from_secs(1);
 
-/// A node that can be called.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     pub name: NodeName,
@@ -77,7 +76,7 @@ pub struct NoNewerMap {
     pub last: Option<PeerFailure>,
 }
 
-/// Holds the newest shard map and plans searches by it.
+/// Holds the newest shard map, and routes searches by it.
 pub struct Router {
     me: NodeName,
     map: watch::Sender<Arc<ShardMap>>,
@@ -97,7 +96,7 @@ struct Planned {
 }
 
 impl Router {
-    /// Returns a router with an empty map of this many shards.
+    /// Returns a router whose map has this many shards and no owners.
     pub fn new(
         me: NodeName,
         cluster: Uuid,
@@ -124,7 +123,6 @@ impl Router {
         self.map.subscribe()
     }
 
-    /// Returns the shard for a hash.
     pub fn shard_of(&self, hash: u64) -> ShardId {
         let shards = self.map.borrow().shards().len().max(1) as u64;
         ShardId(u32::try_from(hash % shards).unwrap_or(0))

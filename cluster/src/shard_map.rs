@@ -117,7 +117,6 @@ pub enum Command {
     Pin { shard: ShardId, node: Option<NodeName> },
 }
 
-/// The reason why a command changed nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum Refusal {
     #[error("there is no shard {0}")]
@@ -152,7 +151,6 @@ pub enum Refusal {
 pub type Outcome = Vec<Result<(), Refusal>>;
 
 impl ShardMap {
-    /// Returns a map with this many shards, none of which has an owner.
     pub fn new(cluster: Uuid, shards: u32) -> Self {
         let shards = (0..shards).map(|_| Shard::default()).collect();
         Self { cluster, version: 0, shards, members: BTreeMap::new() }

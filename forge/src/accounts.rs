@@ -9,7 +9,6 @@ pub struct Account {
     pub description: String,
     /// URL of the account's page on the forge.
     pub link: String,
-    /// Whether the account is an organisation or a group.
     pub is_organisation: bool,
 }
 

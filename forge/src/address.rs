@@ -9,7 +9,6 @@ use url::Url;
 /// Maximum number of path segments below which a forge may be installed.
 const MAX_FOLDERS: usize = 3;
 
-/// Kind of forge, which determines the API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {

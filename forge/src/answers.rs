@@ -32,7 +32,6 @@ struct Kept {
 /// Digest of a URL and a credential, because the response can depend on the credential.
 pub(crate) type Key = [u8; 32];
 
-/// A cached response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Answer {
     pub(crate) tag: HeaderValue,

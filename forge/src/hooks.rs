@@ -48,7 +48,6 @@ pub(crate) async fn add(
     }
 }
 
-/// Removes the webhook for a URL, if any.
 pub(crate) async fn remove(http: &Http, place: &[&str], url: &Url) -> Result<(), ForgeError> {
     if let Some(Some(id)) = find(http, place, url).await? {
         http.send(Method::DELETE, &[place, &[&id]].concat(), None).await?;

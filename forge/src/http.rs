@@ -44,7 +44,6 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
 /// name.
 const BITBUCKET_TOKEN: &str = "x-token-auth";
 
-/// Credential for requests to a forge.
 #[derive(Clone, Debug)]
 pub struct Login {
     pub user: String,
@@ -55,7 +54,6 @@ pub struct Login {
 /// Options for the connection to a forge.
 #[derive(Clone, Debug, Default)]
 pub struct Access {
-    /// Credential, if any.
     pub login: Option<Login>,
     /// Whether the forge's host must have a public address.
     pub public_only: bool,
@@ -63,7 +61,6 @@ pub struct Access {
     pub answers: Option<Answers>,
 }
 
-/// HTTP client for one forge.
 pub(crate) struct Http {
     client: Client,
     kind: Kind,

@@ -34,7 +34,6 @@ pub use http::{Access, Login};
 pub use listed::{Listed, Page, Readers, ShownTo};
 pub use tickets::{Comment, Names, Ticket, TicketPage, Tickets};
 
-/// API client of one forge.
 #[async_trait]
 pub trait Forge: Send + Sync {
     /// Returns a page of the repositories at the address. Their order is stable, so that none is skipped when others
@@ -71,11 +70,9 @@ pub trait Forge: Send + Sync {
     /// credential is not allowed to do that, as many are not.
     async fn add_webhook(&self, url: &Url, secret: &Secret) -> Result<bool, ForgeError>;
 
-    /// Removes the webhook of [`Forge::add_webhook`].
     async fn remove_webhook(&self, url: &Url) -> Result<(), ForgeError>;
 }
 
-/// Creates the client for an address.
 pub fn open(address: &Address, access: Access) -> Result<Box<dyn Forge>, ForgeError> {
     let http = http::Http::new(address, access)?;
     let owner = address.owner.clone();

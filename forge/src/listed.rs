@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-/// A repository on a forge.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Listed {
@@ -66,7 +65,6 @@ impl From<BTreeSet<String>> for Readers {
     }
 }
 
-/// A page of repositories.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
     pub repositories: Vec<Listed>,

@@ -19,7 +19,6 @@ pub struct Ticket {
     pub title: String,
     /// Text of the first post.
     pub body: String,
-    /// Login name of the author.
     pub author: String,
     /// `open`, `draft`, `closed` or `merged`.
     pub state: String,
@@ -35,13 +34,11 @@ pub struct Ticket {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Comment {
-    /// Login name of the author.
     pub author: String,
     pub created_at: OffsetDateTime,
     pub body: String,
 }
 
-/// A page of issues and pull requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TicketPage {
     /// Time of the response by the forge's clock.

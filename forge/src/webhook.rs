@@ -10,7 +10,6 @@ use serde::Deserialize;
 use super::address::Kind;
 use super::gitlab_tickets::merge_request;
 
-/// Kind of event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     /// Commits were pushed, or branches or tags were created or deleted.
@@ -23,7 +22,6 @@ pub enum Event {
     Renamed,
     /// The readers of repositories changed.
     Shared,
-    /// The event is irrelevant here.
     Other,
 }
 
@@ -58,7 +56,6 @@ pub fn headers(kind: Kind) -> Option<Headers> {
     Some(Headers { event, proof, delivery })
 }
 
-/// A request to the URL of a webhook.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
     pub event: &'a str,

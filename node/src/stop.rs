@@ -53,7 +53,6 @@ impl Stop {
         self.begin();
     }
 
-    /// Returns the reason if the shutdown was caused by a failure.
     pub fn failed(&self) -> Option<&str> {
         self.failed.get().map(String::as_str)
     }

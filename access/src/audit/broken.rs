@@ -8,9 +8,7 @@ use time::format_description::well_known::Rfc3339;
 /// The first fault in an audit chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BrokenChain {
-    /// One or more records are missing or out of order.
     Missing { expected: u64, found: u64 },
-    /// A record's hash does not match its content.
     Changed { sequence: u64 },
     /// A record was replaced by another one whose hash is right.
     Replaced { previous: u64, sequence: u64 },

@@ -14,7 +14,6 @@ const MAX_TEXT: usize = 2_000;
 /// Characters kept of the details. A caller with hundreds of groups fits.
 const MAX_DETAIL: usize = 50_000;
 
-/// An action that was performed or denied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditEvent {
@@ -37,7 +36,6 @@ pub struct AuditEvent {
 }
 
 impl AuditEvent {
-    /// Creates an event at the current time, in the caller's tenant.
     pub fn new(
         caller: &Caller,
         action: Action,
@@ -120,7 +118,6 @@ impl AuditEvent {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Object {
-    /// Name or description.
     pub name: String,
     pub url: Option<String>,
     pub id: Option<String>,

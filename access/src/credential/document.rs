@@ -36,7 +36,6 @@ pub trait SealedDocuments: std::fmt::Debug + Send + Sync {
 pub struct FolderDocuments(PathBuf);
 
 impl FolderDocuments {
-    /// Uses this folder, which is created with the first document.
     pub fn new(folder: PathBuf) -> Self {
         Self(folder)
     }

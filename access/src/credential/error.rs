@@ -18,10 +18,10 @@ pub enum CredentialError {
     TooMany(usize),
     #[error("the encrypted credentials cannot be used: {0}")]
     Document(String),
-    /// The secret cannot be read from its place, or not be exchanged for a token.
+    /// The secret cannot be read from its store, or cannot be exchanged for a token.
     #[error("cannot read the secret of the credential {prefix} from {place}: {reason}")]
     Secret { prefix: Prefix, place: String, reason: String },
-    /// Every attempt to write a change met one of another node.
+    /// Every attempt to write a change conflicted with another node's write.
     #[error("the credentials were changed by others meanwhile; try again")]
     Busy,
 }

@@ -15,7 +15,6 @@ use crate::token::Secret;
 use crate::trusted;
 
 const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
-/// Deadline of a request with its response.
 const DEADLINE: Duration = Duration::from_secs(10);
 /// Largest response, in bytes.
 const MAX_ANSWER: usize = 256 << 10;

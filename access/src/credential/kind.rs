@@ -1,4 +1,4 @@
-//! Kinds of credentials, and the places of their secrets.
+//! Kinds of credentials, and the locations of their secrets.
 
 use std::fmt;
 
@@ -48,11 +48,9 @@ pub(super) struct Exchanged {
     pub(super) until: OffsetDateTime,
 }
 
-/// A credential to add.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NewCredential {
-    /// Remotes that the credential is for.
     pub prefix: Prefix,
     pub kind: Kind,
     /// The secret, or a reference to it.
@@ -68,7 +66,6 @@ pub struct NewCredential {
 /// New values for a credential. `None` keeps the current one.
 #[derive(Clone, Debug, Default)]
 pub struct Replacement {
-    /// New secret, or a reference to it.
     pub secret: Option<SecretPlace>,
     /// Host keys, for an SSH key.
     pub known_hosts: Option<String>,
@@ -113,14 +110,11 @@ pub enum Kind {
     /// A GitHub App; the secret is its private key, which is exchanged for tokens that last an hour.
     GithubApp {
         app_id: u64,
-        /// URL of GitHub's API.
         api_url: Url,
     },
     /// OAuth 2.0; the secret is a refresh token, which is exchanged for access tokens.
     OAuth {
-        /// Token endpoint.
         token_url: Url,
-        /// Client id of the application.
         client_id: String,
         /// Client secret of the application, if it has one.
         #[serde(serialize_with = "serialize_option")]
@@ -154,7 +148,7 @@ fn serialize_option<S: serde::Serializer>(
     secret.as_ref().map(Secret::expose).serialize(serializer)
 }
 
-/// What git presents to a remote.
+/// The user name and secret that git presents to a remote.
 #[derive(Clone, Debug)]
 pub struct Login {
     pub prefix: Prefix,
@@ -180,7 +174,6 @@ pub enum LoginSecret {
 }
 
 impl Kind {
-    /// Returns the kind's name in lists.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Password { user: None } => "token",
@@ -191,7 +184,6 @@ impl Kind {
         }
     }
 
-    /// Returns whether the credential works over a protocol.
     pub(super) fn fits(&self, protocol: Protocol) -> bool {
         matches!(self, Self::SshKey { .. }) == (protocol == Protocol::Ssh)
     }
@@ -203,7 +195,6 @@ impl Kind {
 }
 
 impl fmt::Display for SecretPlace {
-    /// Describes the place without the secret.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Stored(_) => formatter.write_str("the encrypted file"),

@@ -18,7 +18,7 @@ use crate::token::Secret;
 /// Time after which other nodes stop waiting for the one that exchanges the token.
 const PATIENCE: time::Duration = time::Duration::seconds(30);
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// Number of checks while waiting. Together they take longer than [`PATIENCE`].
+/// Number of polls while waiting. Together they take longer than [`PATIENCE`].
 const LOOKS: usize = 160;
 /// Lifetime of an access token in seconds if the provider does not state it.
 const UNKNOWN_SECONDS: i64 = 3600;

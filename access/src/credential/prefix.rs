@@ -1,4 +1,4 @@
-//! Prefixes, which tell for which remotes a credential is used.
+//! Prefixes, which select the remotes that a credential is used for.
 
 use std::fmt;
 use std::str::FromStr;
@@ -15,7 +15,7 @@ const ENCODED: &AsciiSet = &CONTROLS.add(b' ').add(b'%').add(b'/').add(b'?').add
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
     Https,
-    /// `http://`, which is readable on the whole way.
+    /// `http://`, which is not encrypted.
     Http,
     /// `ssh://`, or `user@host:path`.
     Ssh,
@@ -34,7 +34,6 @@ impl Protocol {
 #[derive(Clone, Copy, Debug)]
 pub struct Remote<'a> {
     pub protocol: Protocol,
-    /// Name or address of the host.
     pub host: &'a str,
     /// Port, if it is not the protocol's default.
     pub port: Option<u16>,

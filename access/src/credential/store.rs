@@ -146,7 +146,6 @@ impl IdentityStore {
         .await
     }
 
-    /// Removes a credential of the tenant.
     pub async fn remove(&self, tenant: &str, id: Uuid) -> Result<Credential, CredentialError> {
         self.change(|credentials| {
             let one = found(credentials, tenant, id)?.clone();
@@ -238,7 +237,7 @@ impl IdentityStore {
         })
     }
 
-    /// Reads the newest document, past the cache.
+    /// Reads the newest document, bypassing the cache.
     pub(super) async fn newest(&self) -> Result<Arc<Document>, CredentialError> {
         Ok(self.read(&mut *self.known.lock().await).await?.document)
     }

@@ -30,7 +30,6 @@ pub struct BrowserSignIn {
     ends_at: OffsetDateTime,
 }
 
-/// Query parameters of the callback.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Callback {
     pub state: Option<Secret>,

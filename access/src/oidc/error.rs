@@ -26,7 +26,6 @@ pub enum SignInError {
     /// The callback's `state` belongs to another sign-in: the link is forged, or there were two sign-ins at once.
     #[error("the callback belongs to another sign-in; sign in again")]
     StateMismatch,
-    /// The person took too long.
     #[error("the sign-in timed out; sign in again")]
     TimedOut,
     #[error(transparent)]
@@ -101,7 +100,6 @@ pub enum TokenRefusal {
          the claim there"
     )]
     NotRenewed(String),
-    /// A required claim is missing.
     #[error("the token has no claim {0}; add it at the provider, or configure another claim")]
     MissingClaim(String),
     #[error("the token's claim {claim} is unusable: {reason}")]

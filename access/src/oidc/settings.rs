@@ -29,13 +29,11 @@ pub struct Settings {
     pub client_secret: Option<Secret>,
     /// File with the client secret, read for each use. It takes precedence over [`Settings::client_secret`].
     pub client_secret_file: Option<PathBuf>,
-    /// Way in which the client secret is sent.
     pub client_authentication: ClientAuthentication,
     /// Scopes besides `openid`. Many providers require `offline_access` for refresh tokens and `groups` for groups.
     pub scopes: Vec<String>,
     /// Audience of access tokens for this server; `None` accepts only ID tokens.
     pub audience: Option<String>,
-    /// Names of the claims with principal, tenant, roles and groups.
     pub claims: ClaimNames,
     /// Tenant of tokens without a tenant claim. If [`ClaimNames::tenant`] is set and this is not, such tokens are
     /// refused.
@@ -46,7 +44,6 @@ pub struct Settings {
     pub group_roles: BTreeMap<String, BTreeSet<String>>,
     /// Tolerated difference between the provider's clock and this one.
     pub clock_skew: Duration,
-    /// Signature algorithms that are accepted.
     pub algorithms: Vec<Algorithm>,
     /// Allows a provider with a private address. This also enables the proxy of `HTTPS_PROXY`, which resolves names
     /// itself.
@@ -70,7 +67,6 @@ pub struct ClaimNames {
     pub groups: String,
 }
 
-/// Way in which the client secret is sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ClientAuthentication {
     /// `client_secret_basic`: in the header `Authorization`.

@@ -123,7 +123,6 @@ impl View {
         Self { reads, names: names.collect() }
     }
 
-    /// Reads every attribute.
     #[cfg(test)]
     pub(super) fn everything() -> Self {
         Self { reads: Reads::EVERYTHING, names: HashSet::new() }
@@ -206,7 +205,6 @@ pub(super) struct Class<T, L> {
 }
 
 impl Class<&str, &[String]> {
-    /// Returns the class with owned strings.
     pub(super) fn to_owned(self) -> Class<String, Vec<String>> {
         let text = |text: Option<&str>| text.map(str::to_owned);
         Class {

@@ -52,7 +52,6 @@ impl Decision {
         Self { allowed: reason == Reason::Permitted, action, reason, policies, errors }
     }
 
-    /// Returns the decision about a repository that its forge does not show to the caller.
     pub fn hidden(action: Action) -> Self {
         Self::denied(action, Reason::Hidden)
     }

@@ -131,7 +131,6 @@ impl EntityTypes {
 }
 
 impl Principal {
-    /// Builds the input for a decision about an action on a resource.
     pub(super) fn ask(
         &self,
         action: &EntityUid,

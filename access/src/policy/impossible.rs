@@ -18,7 +18,6 @@ pub(super) struct Impossible {
     pub(super) message: String,
 }
 
-/// Finds the impossible values in a policy.
 pub(super) fn of(policy: &Policy) -> Vec<Impossible> {
     let in_scope = match policy.resource_constraint() {
         ResourceConstraint::Any | ResourceConstraint::Is(_) => None,

@@ -47,7 +47,6 @@ pub(super) enum Subject {
 /// Result of evaluating policies. If several are evaluated, the greatest outcome prevails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Outcome {
-    /// No policy applies.
     Silent,
     Permitted,
     Forbidden,
@@ -180,7 +179,6 @@ impl Verdict {
         Self { outcome: Outcome::Silent, policies: Vec::new(), errors: Vec::new() }
     }
 
-    /// Combines two verdicts.
     pub(super) fn and(mut self, other: Self) -> Self {
         if other.outcome > self.outcome {
             self.policies = other.policies;

@@ -34,13 +34,11 @@ pub enum Holder {
 /// Extent to which an action is allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permission {
-    /// On no resource.
     None,
     /// On those that the caller created.
     Own,
     /// On some, depending on their attributes.
     Some,
-    /// On all resources.
     All,
 }
 

@@ -98,7 +98,6 @@ impl PolicyEvaluator {
         })
     }
 
-    /// Returns the policies of a new installation.
     pub fn builtin() -> Result<Self, PolicyError> {
         Self::new(&BTreeMap::from([(DEFAULT_DOCUMENT.to_owned(), DEFAULT_POLICIES.to_owned())]))
     }

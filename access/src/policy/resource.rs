@@ -5,12 +5,10 @@ use uuid::Uuid;
 
 use crate::action::ResourceKind;
 
-/// A resource with the attributes that policies can read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource<'a> {
     Repository(RepositoryAttributes<'a>),
     Request(RequestAttributes<'a>),
-    /// A tenant, by its name.
     Tenant(&'a str),
     Cluster,
 }
@@ -41,13 +39,9 @@ pub struct RepositoryAttributes<'a> {
 pub struct RequestAttributes<'a> {
     /// Id; `None` while the request is being created.
     pub id: Option<Uuid>,
-    /// Tenant in which the request is made.
     pub tenant: &'a str,
-    /// URL of the requested repository.
     pub url: &'a str,
-    /// Host of the URL.
     pub host: &'a str,
-    /// Name of the principal who makes the request.
     pub requested_by: &'a str,
 }
 

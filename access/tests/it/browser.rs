@@ -21,7 +21,6 @@ struct Cookie {
     path: String,
 }
 
-/// The first form of a page.
 struct Form {
     action: Url,
     fields: Vec<(String, String)>,

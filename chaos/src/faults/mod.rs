@@ -8,20 +8,19 @@ use crate::random::Random;
 
 pub(crate) use inject::inject;
 
-/// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Kind {
     /// SIGKILL of a node
     KillOne,
     /// SIGKILL of two nodes at once
     KillTwo,
-    /// SIGKILL of the node that leads
+    /// SIGKILL of the leader
     KillLeader,
-    /// SIGKILL while a shard is moved: of who has it, who gets it, or who leads
+    /// SIGKILL during a shard move: of the owner, the next owner or the leader
     KillDuringMove,
     /// SIGKILL of a node, then of one that restores its shards
     KillDuringRestore,
-    /// SIGKILL of a node that has something to upload
+    /// SIGKILL of a node with pending uploads
     KillDuringUpload,
     /// SIGTERM, and SIGKILL before the node has handed everything over
     KillDuringDrain,
@@ -29,13 +28,13 @@ pub(crate) enum Kind {
     LoseDisk,
     /// SIGSTOP and SIGCONT of a node
     Pause,
-    /// SIGSTOP and SIGCONT of the node that leads
+    /// SIGSTOP and SIGCONT of the leader
     PauseLeader,
-    /// A node and the others lose what they send to each other
+    /// Packets between one node and the others are dropped in both directions
     CutOff,
-    /// What a node sends to the others is lost, or what they send to it
+    /// Packets between one node and the others are dropped in one direction
     CutOneWay,
-    /// The nodes fall into two groups
+    /// The network is partitioned into two groups of nodes
     Split,
     /// A node reaches neither database nor object store
     CutFromServers,
@@ -47,33 +46,31 @@ pub(crate) enum Kind {
     PauseStore,
     /// The database is stopped (SIGINT) and started again
     RestartDatabase,
-    /// The database is stopped without its clients' leave or its own order (SIGQUIT), and started again
+    /// The database stops without a clean shutdown (SIGQUIT), and is started again
     CrashDatabase,
     /// Every node in turn is stopped (SIGTERM) and started again
     RollingRestart,
 }
 
 impl Kind {
-    /// Its name, as `--only` takes it.
+    /// Returns the name that `--only` accepts.
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
 }
 
-/// A fault of the schedule.
 #[derive(Clone, Debug)]
 pub(crate) struct Step {
-    /// What.
     pub(crate) kind: Kind,
-    /// Milliseconds in which nothing is broken, before.
+    /// Milliseconds without a fault before this one.
     pub(crate) gap: u64,
-    /// Milliseconds that it lasts.
+    /// Duration of the fault in milliseconds.
     pub(crate) hold: u64,
-    /// What chooses whom it meets.
+    /// Chooses the affected nodes.
     pub(crate) random: Random,
 }
 
-/// A schedule without end: every kind once, in some order, then every kind again.
+/// An endless schedule: every kind once in random order, then every kind again.
 pub(crate) struct Schedule {
     random: Random,
     kinds: Vec<Kind>,
@@ -81,7 +78,7 @@ pub(crate) struct Schedule {
 }
 
 impl Schedule {
-    /// The schedule of a seed; of all kinds where none is named.
+    /// Returns the schedule for a seed. An empty `only` selects all kinds.
     pub(crate) fn new(seed: u64, only: &[Kind]) -> Self {
         let kinds = match only {
             [] => Kind::value_variants(),

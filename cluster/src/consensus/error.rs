@@ -11,7 +11,6 @@ use super::store::StoreError;
 use super::types::{RaftId, RaftNode};
 use crate::codec::CodecError;
 
-/// The reason why a node cannot take part in the Raft group, or refuses a message.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ConsensusError {
@@ -58,7 +57,6 @@ pub enum ConsensusError {
     },
 }
 
-/// The reason why a proposal failed, or its result is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ProposeError {

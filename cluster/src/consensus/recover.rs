@@ -27,7 +27,6 @@ pub struct RaftDisk {
 #[derive(Clone, Debug)]
 pub struct Remains {
     pub raft_id: RaftId,
-    /// How often the disk's group has been recreated.
     pub incarnation: u32,
     /// The newest map; `None` if the disk has not received one.
     pub map: Option<ShardMap>,

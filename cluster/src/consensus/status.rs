@@ -24,7 +24,7 @@ pub enum Role {
     Stopped,
 }
 
-/// The status of the Raft group, as seen by one node. It is available even if the group has no leader.
+/// This node's view of the Raft group. It is available even if the group has no leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Status {
     pub raft_id: RaftId,
@@ -42,13 +42,9 @@ pub struct Status {
     pub changing: bool,
     /// The voters that have to agree on a change.
     pub electorate: Electorate,
-    /// Index of the last log entry.
     pub last_log: Option<u64>,
-    /// Index of the last entry known to be committed.
     pub committed: Option<u64>,
-    /// Index of the last applied entry.
     pub applied: Option<u64>,
-    /// Index of the last entry in the snapshot.
     pub snapshot: Option<u64>,
     /// On the leader: milliseconds since a majority last confirmed it.
     pub quorum_ack_millis: Option<u64>,
@@ -104,7 +100,6 @@ impl Status {
         self.voters.contains_key(&self.raft_id) || self.learners.contains_key(&self.raft_id)
     }
 
-    /// Returns whether this node believes that it leads.
     pub fn is_leader(&self) -> bool {
         self.role == Role::Leader
     }

@@ -43,7 +43,6 @@ pub(crate) type Ballot = VoteRequest<RaftId>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum BallotAnswer {
-    /// The vote, granted or denied.
     Vote(VoteResponse<RaftId>),
     /// The leader does not list the candidate as a member, and a majority has just confirmed that leader.
     NotMember,

@@ -37,7 +37,6 @@ pub struct GossipConfig {
     pub grace: Duration,
 }
 
-/// The reason why a node cannot take part in the gossip.
 #[derive(Debug, Error)]
 pub enum GossipError {
     /// Without a key, anyone on the network could send gossip to this node.
@@ -68,7 +67,6 @@ pub enum GossipError {
 }
 
 impl GossipConfig {
-    /// Checks that the values are valid in combination.
     pub(super) fn check(&self) -> Result<(), GossipError> {
         let (listen, advertise) = (self.listen, self.advertise);
         let stays = listen.ip().is_loopback() && advertise.ip().is_loopback();

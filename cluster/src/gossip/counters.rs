@@ -31,7 +31,6 @@ pub struct Counters {
     pub packets_sent: u64,
     /// Without the headers of UDP and IP.
     pub bytes_sent: u64,
-    /// Accepted packets.
     pub packets_received: u64,
     /// Without the headers of UDP and IP.
     pub bytes_received: u64,
@@ -125,7 +124,7 @@ fn add(count: &AtomicU64, more: u64) -> u64 {
     count.fetch_add(more, Ordering::Relaxed).wrapping_add(more)
 }
 
-/// Limits log messages to one per [`LOG_EVERY`].
+/// Limits log messages of one kind to one per [`LOG_EVERY`].
 #[derive(Debug, Default)]
 pub(super) struct Seldom(Mutex<Option<Instant>>);
 

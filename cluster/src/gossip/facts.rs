@@ -38,14 +38,11 @@ pub struct Facts {
     pub zone: Option<String>,
     /// Relative capacity; 100 is standard.
     pub capacity: u32,
-    /// Whether the node answers requests.
     pub ready: bool,
     /// Whether the node hands over its shards.
     pub draining: bool,
-    /// Version of the node's shard map.
     pub map_version: u64,
     pub load_permille: u32,
-    /// Size of the disk in bytes.
     pub disk_total: u64,
     /// Free bytes on the disk. Peers get them in steps of about a thousandth of the disk.
     pub disk_free: u64,
@@ -176,7 +173,6 @@ impl Facts {
         Some(())
     }
 
-    /// Returns whether the node's addresses are known.
     pub(super) fn complete(&self) -> bool {
         !self.http.is_empty() && !self.grpc.is_empty()
     }

@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 /// Maximum number of voters that are accepted. There are at most five, or ten during a change.
 const MAX_VOTERS: usize = 16;
 
-/// A node's role in the Raft group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GroupFacts {
     /// The highest term that the node has seen; 0 outside the group.

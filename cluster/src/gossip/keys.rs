@@ -24,10 +24,8 @@ pub const READY: &str = "ready";
 pub const DRAINING: &str = "draining";
 /// `1` in a node's last message: it stops, and peers need not wait for its heartbeat timeout.
 pub const LEFT: &str = "left";
-/// Version of the node's shard map.
 pub const MAP_VERSION: &str = "map.version";
 pub const LOAD: &str = "load.permille";
-/// Size of the disk in bytes.
 pub const DISK_TOTAL: &str = "disk.total";
 /// Free bytes on the disk, in steps of about a thousandth of the disk.
 pub const DISK_FREE: &str = "disk.free";

@@ -142,7 +142,6 @@ impl Membership {
         tokio::spawn(asking);
     }
 
-    /// Returns the address at which other nodes reach this node's gossip.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -191,7 +190,7 @@ impl Membership {
         }
     }
 
-    /// Returns a number up to `last` that changes over time.
+    /// Returns an index up to `last` that changes over time.
     fn anywhere(&self, last: usize) -> usize {
         let sent = self.counting.read().packets_sent;
         usize::try_from(sent).unwrap_or_default() % (last + 1)

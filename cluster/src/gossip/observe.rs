@@ -35,7 +35,6 @@ pub struct Peer {
     pub name: NodeName,
     /// Grows with each start of the node.
     pub generation: u64,
-    /// Address of its gossip.
     pub gossip: SocketAddr,
     pub facts: Arc<Facts>,
     /// Time since its heartbeat was last seen to grow, or else since the node was first seen.
@@ -43,7 +42,7 @@ pub struct Peer {
     pub liveness: Liveness,
     /// Whether reads should avoid the node: it is not alive, or its heartbeat is unusually late. It keeps its shards.
     pub suspected: bool,
-    /// How unusually late the heartbeat is; `None` until enough intervals are known.
+    /// The failure detector's suspicion level; `None` until enough intervals are known.
     pub phi: Option<f64>,
 }
 
@@ -92,7 +91,7 @@ struct Known {
     /// `None` if the name is invalid.
     name: Option<NodeName>,
     heartbeat: u64,
-    /// In the time of [`Listening`].
+    /// Measured by the [`Listening`] clock.
     grew_at: Duration,
     has_grown: bool,
     version: u64,
@@ -137,7 +136,7 @@ impl Observer {
         self.superseded.as_ref()
     }
 
-    /// Updates the state from chitchat's, and returns all nodes.
+    /// Merges chitchat's current state, and returns all nodes.
     pub fn observe(&mut self, now: Instant, sights: Vec<Sight>) -> BTreeMap<NodeName, Peer> {
         let now = self.clock.advance(now);
         self.look += 1;
@@ -256,7 +255,7 @@ impl Rank {
 struct Listening {
     last: Option<Instant>,
     heard: Duration,
-    /// Maximum that one step adds.
+    /// Maximum time that one call of `advance` adds.
     longest: Duration,
 }
 

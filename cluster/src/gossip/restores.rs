@@ -13,11 +13,9 @@ const MAX_BYTES: usize = MAX_TOLD * 74;
 /// The progress of a shard that is being restored or copied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Restoring {
-    /// Bytes copied so far.
     pub done: u64,
     /// Total bytes; 0 while unknown.
     pub total: u64,
-    /// Milliseconds since the start.
     pub elapsed_ms: u64,
 }
 

@@ -185,7 +185,6 @@ pub struct Sealer {
 }
 
 impl Sealer {
-    /// Creates a sealer with a new random number.
     pub fn new(key: &ClusterKey, cluster: Uuid) -> Result<Self, SealError> {
         let mut session = SessionId::default();
         rand::fill(&mut session).map_err(|_| SealError::Library)?;

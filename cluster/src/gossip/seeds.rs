@@ -73,7 +73,6 @@ impl Seed {
         }
     }
 
-    /// Returns whether the seed has to be resolved.
     pub fn is_name(&self) -> bool {
         !matches!(self, Self::Address(_))
     }

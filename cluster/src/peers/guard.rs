@@ -106,7 +106,6 @@ impl Guard {
         }))
     }
 
-    /// Wraps a gRPC service so that it gets only accepted calls.
     pub fn wrap<S>(self: &Arc<Self>, service: S) -> Guarded<S> {
         Guarded { guard: Arc::clone(self), service }
     }

@@ -30,13 +30,9 @@ use crate::gossip::seal::ClusterKeys;
 use crate::name::NodeName;
 use channel::{Identity, Stamp};
 
-/// Metadata key of the cluster's id.
 pub const CLUSTER_HEADER: &str = "aeterna-cluster";
-/// Metadata key of the caller's name.
 pub const FROM_HEADER: &str = "aeterna-from";
-/// Metadata key of the called node's name.
 pub const TO_HEADER: &str = "aeterna-to";
-/// Metadata key of the proof that the caller has the cluster key.
 pub const PROOF_HEADER: &str = "aeterna-proof";
 /// Size limit of a message of a search or forwarded request.
 pub const MAX_DATA_BYTES: usize = 64 << 20;
@@ -122,7 +118,6 @@ struct Channels {
 }
 
 impl Peers {
-    /// Checks the certificates and returns an empty set of connections.
     pub fn new(config: &PeersConfig) -> Result<Arc<Self>, PeersError> {
         // Report wrong certificates at the start, not on the first call.
         config.tls.as_ref().map(check).transpose()?;

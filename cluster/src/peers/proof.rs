@@ -92,7 +92,6 @@ impl Prover {
     }
 }
 
-/// Checks the proofs of incoming calls.
 pub(super) struct Verifier {
     keys: Vec<(KeyId, hmac::Key)>,
     sessions: Mutex<Sessions>,

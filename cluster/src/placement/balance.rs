@@ -98,7 +98,7 @@ fn receiver(world: &World, shard: usize, from: usize) -> Option<usize> {
     nodes.min_by_key(|node| (world.fullness(*node), *node))
 }
 
-/// Returns the places of the weights with the smallest sum of at least `wanted`, or all places if the total is less.
+/// Returns the indices of the weights with the smallest sum of at least `wanted`, or all indices if the total is less.
 /// Uses dynamic programming over sums, rounded to [`STEPS`] steps.
 fn smallest_sum(weights: &[u64], wanted: u64) -> Vec<usize> {
     if weights.iter().fold(0u64, |sum, weight| sum.saturating_add(*weight)) <= wanted {

@@ -64,7 +64,6 @@ pub struct Input {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// The shard has no owner yet.
     New,
     /// A holder is dead or no longer a member.
     Lost,
@@ -94,7 +93,6 @@ pub struct Change {
 pub struct Plan {
     /// Sorted by shard number.
     pub changes: Vec<Change>,
-    /// Bytes to copy.
     pub bytes: u64,
     /// Shards without a holder, because no node is active.
     pub homeless: Vec<ShardId>,

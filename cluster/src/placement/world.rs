@@ -9,7 +9,7 @@ use super::{
 };
 use crate::name::{NodeName, ShardId};
 
-/// Nodes are referred to by number, their place in the input's order.
+/// Nodes are referred to by their index in the input.
 pub(super) struct World<'a> {
     pub(super) input: &'a Input,
     pub(super) names: Vec<&'a NodeName>,
@@ -198,12 +198,10 @@ impl<'a> World<'a> {
         (u128::from(self.load[node]) << 32) / u128::from(self.share[node].max(1))
     }
 
-    /// Adds a shard to a node's load.
     pub(super) fn take(&mut self, node: usize, shard: usize) {
         self.load[node] = self.load[node].saturating_add(self.weight(shard));
     }
 
-    /// Removes a shard from a node's load.
     pub(super) fn give(&mut self, node: usize, shard: usize) {
         self.load[node] = self.load[node].saturating_sub(self.weight(shard));
     }

@@ -77,7 +77,6 @@ impl From<ProposeError> for ProposeFailure {
     }
 }
 
-/// [`MembershipApi`] for the gossip.
 pub struct GossipAdapter {
     peers: watch::Receiver<Arc<BTreeMap<NodeName, Peer>>>,
     /// Usage, in thousandths, above which a disk is full.
@@ -92,7 +91,6 @@ struct Made {
 }
 
 impl GossipAdapter {
-    /// Returns an adapter that reports disks as full above `disk_full_permille` thousandths.
     pub fn new(membership: &Membership, disk_full_permille: u64) -> Arc<Self> {
         Arc::new(Self { peers: membership.peers(), disk_full_permille, made: Mutex::default() })
     }

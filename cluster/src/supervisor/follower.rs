@@ -34,7 +34,6 @@ const MAP_DELAY: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Mode {
-    /// Act on the map.
     #[default]
     Follow,
     /// Upload and close all shards, because this node stops.
@@ -70,7 +69,7 @@ enum StepError {
     Panicked,
 }
 
-/// State that is kept between two checks.
+/// State that is kept between two passes.
 #[derive(Default)]
 struct Memory {
     handed_over: BTreeMap<ShardId, Epoch>,

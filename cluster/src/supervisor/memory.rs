@@ -41,7 +41,6 @@ pub struct Memory {
 /// Stopping or stopped voters, of which the group still needs one that runs.
 #[derive(Clone, Debug)]
 pub(super) struct Departure {
-    /// The ids of their disks.
     pub voters: BTreeSet<RaftId>,
     since: Duration,
 }

@@ -112,7 +112,6 @@ pub struct Held {
 pub enum HeldState {
     /// The shard is being restored or opened.
     Opening,
-    /// The shard is served and written.
     Serving,
     /// A complete copy of another node's shard.
     Replica,
@@ -182,7 +181,6 @@ pub trait ConsensusApi: Send + Sync + 'static {
     /// Completes an interrupted change of the voters.
     async fn settle(&self) -> Result<(), ProposeFailure>;
 
-    /// Removes a voter or learner from the group.
     async fn remove(&self, id: RaftId) -> Result<(), ProposeFailure>;
 }
 

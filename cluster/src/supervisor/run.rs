@@ -22,7 +22,7 @@ use crate::shard_map::{Command, ShardMap};
 /// For this long after its start, and at least until that is committed, a node announces its return when the map says
 /// that it leaves. Such an entry dates from before the restart; a later one means that the running node was drained.
 const HOMECOMING: Duration = Duration::from_secs(30);
-/// How often it checks whether the map says that it leaves.
+/// Interval of the check whether the map marks this node as leaving.
 const HOMECOMING_LOOK: Duration = Duration::from_secs(1);
 /// Time limit for one attempt.
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(10);

@@ -9,7 +9,6 @@ use crate::name::{NodeName, ShardId};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RaftView {
-    /// The id of this node's disk.
     pub id: RaftId,
     pub term: u64,
     /// Whether this node believes that it leads. After a pause it may be wrong, so decisions need
@@ -41,7 +40,6 @@ pub struct PeerView {
     /// Whether the node can take shards. This does not mean that it serves all that it owns: a node that waited for
     /// that would never get its first shard.
     pub ready: bool,
-    /// Whether the node is about to stop.
     pub draining: bool,
     /// Whether its disk is above the high watermark. The node then keeps its shards but gets no new ones.
     pub full: bool,

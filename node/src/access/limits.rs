@@ -157,7 +157,6 @@ impl Usage {
 }
 
 impl Exceeded {
-    /// Returns the error code of the API.
     pub fn code(&self) -> &'static str {
         match self.kind {
             Kind::Rate => "rate-limit-exceeded",

@@ -42,7 +42,6 @@ pub struct PolicyChange {
     pub expected: Option<u64>,
     /// Cedar policies by name of their document.
     pub documents: BTreeMap<String, String>,
-    /// Description of the change, for the history.
     pub comment: String,
 }
 

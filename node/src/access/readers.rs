@@ -6,7 +6,6 @@ use aeterna_access::{Caller, SignIn};
 use aeterna_index::RepositoryId;
 use aeterna_repo::catalog::{Catalog, CatalogError, Readers, ReadersVersion};
 
-/// The permissions, as last read from the catalog.
 pub struct ForgeReaders(RwLock<State>);
 
 struct State {

@@ -24,9 +24,7 @@ const LOOK_BACK: time::Duration = time::Duration::DAY;
 const MAX_RECORDS: u64 = 20_000;
 const PAGE: u32 = 1_000;
 
-/// The effects of new policies.
 pub struct Preview {
-    /// Changed permissions of roles and groups.
     pub permissions: Vec<PermissionChange>,
     /// Past decisions with a different result, the most frequent first.
     pub decisions: Vec<Replayed>,
@@ -41,13 +39,11 @@ pub struct Preview {
 pub struct Replayed {
     /// The last event of this kind.
     pub event: AuditEvent,
-    /// Number of such events.
     pub times: u64,
     /// The new result.
     pub allowed: bool,
 }
 
-/// The subject of a decision.
 enum Subject {
     Repository(Box<Repository>),
     Request { id: Option<Uuid>, url: String, host: String, requested_by: String },

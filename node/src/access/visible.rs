@@ -31,7 +31,6 @@ pub struct VisibleSets {
 /// Everything besides the caller that the result depends on.
 struct Basis {
     policies: Arc<PolicyEvaluator>,
-    /// The forges' permissions.
     readers: Option<Arc<Readers>>,
     of_tenant: Arc<HashSet<RepositoryId>>,
     /// Generations of the shards, which contain the repositories' attributes.

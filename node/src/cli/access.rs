@@ -20,10 +20,10 @@ use crate::api::access::{
     PolicyChanged, PolicyRequest, PolicyVersionList, Token, TokenList, TokenRequest,
 };
 
-/// Entries of a list that are asked for at once.
+/// Page size of list requests.
 const PAGE: &str = "1000";
 
-/// Reads what is below `/api/v1`.
+/// Gets a resource below `/api/v1`.
 pub async fn get<T: DeserializeOwned>(
     client: &Client,
     path: &[&str],
@@ -44,22 +44,18 @@ pub async fn send<T: DeserializeOwned>(
     Ok(client.json(client.request(method, &path).json(body)).await?)
 }
 
-/// Prints a value as the API has it.
+/// Prints a value as JSON, in the format of the API.
 pub fn print_json(value: &impl Serialize) -> Result<(), CommandError> {
     let text = serde_json::to_string_pretty(value)
         .map_err(|error| CommandError::Other(format!("cannot write JSON: {error}")))?;
     Ok(writeln!(io::stdout(), "{text}")?)
 }
 
-/// Names given as repeated flags; `None` when there are none.
+/// Collects the values of a repeated flag; `None` if there are none.
 fn given<T: FromIterator<String>>(names: &[String]) -> Option<T> {
     (!names.is_empty()).then(|| names.iter().cloned().collect())
 }
 
-/// Runs `aeterna token`.
-///
-/// # Errors
-/// When the server does not answer or refuses, or the output cannot be written.
 pub async fn token(args: &TokenArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
@@ -135,10 +131,6 @@ fn print_tokens(tokens: &[Token]) -> io::Result<()> {
     print_headed_table(heading, rows.collect())
 }
 
-/// Runs `aeterna policy`.
-///
-/// # Errors
-/// When the server does not answer or refuses, or a file or the output cannot be used.
 pub async fn policy(args: &PolicyArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
@@ -214,7 +206,7 @@ async fn policies(client: &Client, version: Option<u64>) -> Result<Policies, Com
     get(client, &["policies"], &query).await
 }
 
-/// One document as it is; several with their names before them.
+/// Returns the text of a single document, or several documents, each under its name.
 fn policy_text(policies: &Policies) -> String {
     let mut text = String::new();
     for (name, document) in &policies.documents {
@@ -264,10 +256,6 @@ async fn replace(client: &Client, request: &PolicyRequest, json: bool) -> Result
     Ok(())
 }
 
-/// Runs `aeterna audit`.
-///
-/// # Errors
-/// When the server does not answer or refuses, or the output cannot be written.
 pub async fn audit(args: &AuditArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {

@@ -1,4 +1,4 @@
-//! The commands of access control: part of the one definition in [`super::args`].
+//! Arguments of `login`, `logout`, `token`, `policy` and `audit`.
 
 use std::path::PathBuf;
 
@@ -6,15 +6,12 @@ use clap::{Args, Subcommand};
 
 use super::args::ServerArgs;
 
-/// `aeterna login` and `aeterna logout`.
 #[derive(Debug, Args)]
 pub struct LoginArgs {
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
 }
 
-/// `aeterna token`.
 #[derive(Debug, Args)]
 #[command(
     after_help = "A token is sent in the header `Authorization: Bearer …`; commands take it from AETERNA_TOKEN.
@@ -25,10 +22,8 @@ Examples:
   aeterna token revoke 0190a7f0-0000-7000-8000-000000000000"
 )]
 pub struct TokenArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: TokenCommand,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
     /// Print the HTTP API's JSON response.
@@ -36,27 +31,26 @@ pub struct TokenArgs {
     pub json: bool,
 }
 
-/// What `aeterna token` can do.
 #[derive(Debug, Subcommand)]
 pub enum TokenCommand {
     /// Create a token and print it; it is not shown again.
     Create {
-        /// What it is for.
+        /// Purpose of the token.
         description: String,
-        /// Whom it signs in. Default: you.
+        /// Principal that the token signs in. Default: you.
         #[arg(long, value_name = "NAME")]
         principal: Option<String>,
-        /// Tenant that it signs in to, if you use the administrator token. Default: yours.
+        /// Tenant of the token, if you use the administrator token. Default: yours.
         #[arg(long, value_name = "NAME")]
         tenant: Option<String>,
-        /// Role that it gives; repeatable. Default: yours.
+        /// Role of the token; repeatable. Default: yours.
         #[arg(long = "role", value_name = "ROLE")]
         roles: Vec<String>,
-        /// Group that it gives; repeatable. Default: yours.
+        /// Group of the token; repeatable. Default: yours.
         #[arg(long = "group", value_name = "GROUP")]
         groups: Vec<String>,
-        /// Restrict it: search, repositories, administration or cluster; repeatable. Default: everything that
-        /// its roles allow.
+        /// Restrict the token to a scope: search, repositories, administration or cluster; repeatable. Default:
+        /// everything that its roles allow.
         #[arg(long = "scope", value_name = "SCOPE")]
         scopes: Vec<String>,
         /// Days until it expires. Default: never.
@@ -77,7 +71,6 @@ pub enum TokenCommand {
     },
 }
 
-/// `aeterna policy`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   aeterna policy show > policies.cedar
@@ -85,10 +78,8 @@ pub enum TokenCommand {
   aeterna policy set policies.cedar --comment 'leads may remove repositories'
   aeterna policy check --principal ann --role developer --action ReadRepository --resource owner/name")]
 pub struct PolicyArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: PolicyCommand,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
     /// Print the HTTP API's JSON response.
@@ -96,7 +87,6 @@ pub struct PolicyArgs {
     pub json: bool,
 }
 
-/// What `aeterna policy` can do.
 #[derive(Debug, Subcommand)]
 pub enum PolicyCommand {
     /// Print the policies.
@@ -112,11 +102,11 @@ pub enum PolicyCommand {
         /// Cedar files.
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
-        /// What changed, and why.
+        /// Description of the change.
         #[arg(long, value_name = "TEXT", default_value = "")]
         comment: String,
-        /// Only check that they are valid, and print which permissions of roles and groups, and which decisions
-        /// of the last day, would change.
+        /// Only validate the files, and print which permissions of roles and groups, and which decisions of the last
+        /// day, would change.
         #[arg(long)]
         dry_run: bool,
     },
@@ -146,19 +136,16 @@ pub enum PolicyCommand {
         /// Repository, or the URL of a request; not for actions on the tenant or the cluster.
         #[arg(long, value_name = "NAME")]
         resource: Option<String>,
-        /// Cedar file to decide by instead of the policies in force; repeatable.
+        /// Cedar file to evaluate instead of the policies in force; repeatable.
         #[arg(long = "policies", value_name = "FILE")]
         policies: Vec<PathBuf>,
     },
 }
 
-/// `aeterna audit`.
 #[derive(Debug, Args)]
 pub struct AuditArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: AuditCommand,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
     /// Print JSON.
@@ -166,7 +153,6 @@ pub struct AuditArgs {
     pub json: bool,
 }
 
-/// What `aeterna audit` can do.
 #[derive(Debug, Subcommand)]
 pub enum AuditCommand {
     /// Print the newest records: changes, and denied actions.

@@ -1,4 +1,4 @@
-//! The one definition of commands and flags; help, completions and man pages are made from it.
+//! Commands and flags. Help, completions and man pages are generated from these definitions and the `*_args` modules.
 
 use std::path::PathBuf;
 
@@ -33,12 +33,10 @@ const SERVER_HERE: &str =
 #[derive(Debug, Parser)]
 #[command(name = "aeterna", version, propagate_version = true, after_help = EXAMPLES)]
 pub struct Cli {
-    /// What to do.
     #[command(subcommand)]
     pub command: Command,
 }
 
-/// What `aeterna` can do.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Run the server.
@@ -116,7 +114,7 @@ Examples:
     },
 }
 
-/// Flags that change the configuration.
+/// Flags that override settings.
 #[derive(Debug, Args)]
 pub struct ConfigArgs {
     /// Configuration file; default: `aeterna.toml` in the configuration folder, where it exists.
@@ -137,7 +135,6 @@ pub struct ConfigArgs {
 }
 
 impl ConfigArgs {
-    /// The values that flags give.
     pub fn values(&self) -> Vec<FlagValue> {
         let own = [
             ("--listen", "listen", &self.listen),
@@ -165,13 +162,11 @@ pub(super) fn key_and_value(text: &str) -> Result<(String, String), String> {
         .ok_or_else(|| "expected KEY=VALUE, such as search.page_size=100".to_owned())
 }
 
-/// `aeterna serve`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   aeterna serve --index .
   aeterna serve --listen 127.0.0.1:0 --data /tmp/aeterna --index https://example.com/owner/name")]
 pub struct ServeArgs {
-    /// Configuration.
     #[command(flatten)]
     pub config: ConfigArgs,
     /// Repository to index, or to sync if it is already indexed; repeatable.
@@ -182,15 +177,12 @@ pub struct ServeArgs {
     pub stop_with_stdin: bool,
 }
 
-/// `aeterna code-search`.
 #[derive(Debug, Args)]
 pub struct CodeSearchArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: CodeSearchCommand,
 }
 
-/// What `aeterna code-search` can do.
 #[derive(Debug, Subcommand)]
 pub enum CodeSearchCommand {
     /// Search the indexed repositories.
@@ -211,7 +203,6 @@ pub enum CodeSearchCommand {
     Usage(UsageArgs),
 }
 
-/// When output has colours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ColorChoice {
     /// On a terminal, unless NO_COLOR is set.
@@ -222,18 +213,15 @@ pub enum ColorChoice {
     Never,
 }
 
-/// `aeterna mcp`.
 #[derive(Debug, Args)]
 #[command(after_help = "Coding agents start this command. For Claude Code:
 
   claude mcp add aeterna -- aeterna mcp --server http://127.0.0.1:8080")]
 pub struct McpArgs {
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
 }
 
-/// `aeterna repo`.
 #[derive(Debug, Args)]
 #[command(after_help = "A repository is named by its name (owner/name), its id, or its URL.
 
@@ -244,10 +232,8 @@ Examples:
   aeterna repo list --state error
   aeterna repo not-indexed owner/name")]
 pub struct RepoArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: RepoCommand,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
     /// Print the HTTP API's JSON response.
@@ -255,7 +241,6 @@ pub struct RepoArgs {
     pub json: bool,
 }
 
-/// What `aeterna repo` can do.
 #[derive(Debug, Subcommand)]
 pub enum RepoCommand {
     /// Index a repository.
@@ -308,7 +293,6 @@ pub enum RepoCommand {
     },
     /// Archive a repository: it moves to cold storage and is not searched until it is restored.
     Archive {
-        /// Repository.
         #[command(flatten)]
         repository: NamedArgs,
         /// Wait until it is archived.
@@ -317,7 +301,6 @@ pub enum RepoCommand {
     },
     /// Restore an archived repository.
     Restore {
-        /// Repository.
         #[command(flatten)]
         repository: NamedArgs,
         /// Wait until it is searchable.
@@ -326,13 +309,11 @@ pub enum RepoCommand {
     },
     /// Keep a repository from being archived when nobody uses it.
     Pin {
-        /// Repository.
         #[command(flatten)]
         repository: NamedArgs,
     },
     /// Let a pinned repository be archived again when nobody uses it.
     Unpin {
-        /// Repository.
         #[command(flatten)]
         repository: NamedArgs,
     },
@@ -366,7 +347,7 @@ pub enum RepoCommand {
 }
 
 impl RepoCommand {
-    /// The repository that must exist, as it was typed.
+    /// Returns the argument that names an existing repository, if the command has one.
     pub fn repository(&self) -> Option<&str> {
         match self {
             Self::Add { .. } | Self::List { .. } => None,
@@ -386,15 +367,12 @@ impl RepoCommand {
     }
 }
 
-/// `aeterna config`.
 #[derive(Debug, Args)]
 pub struct ConfigCommandArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: ConfigCommand,
 }
 
-/// What `aeterna config` can do.
 #[derive(Debug, Subcommand)]
 pub enum ConfigCommand {
     /// Print the effective value and source of every setting; secrets are masked.
@@ -402,7 +380,6 @@ pub enum ConfigCommand {
         after_help = "The output is a valid configuration file.\n\nExample:\n  aeterna config show --set search.page_size=100"
     )]
     Show {
-        /// Configuration.
         #[command(flatten)]
         config: Box<ConfigArgs>,
         /// Print JSON.

@@ -12,17 +12,13 @@ use super::terminal::print_headed_table;
 use super::{CommandError, Exit, storage};
 use crate::api::time_of;
 
-/// A daily backup that took long, or started late, is not older.
+/// Maximum age of a daily backup, with a margin for one that starts late or takes long.
 const OLD: Duration = Duration::from_secs(36 * 3600);
-/// Restore drills are weekly.
+/// Maximum age of a weekly restore drill.
 const OLD_DRILL: Duration = Duration::from_secs(8 * 24 * 3600);
-/// Shown beside the kinds of backups.
+/// Name of the drill's row in the table of backups.
 const DRILL: &str = "drill";
 
-/// Runs `aeterna backup`.
-///
-/// # Errors
-/// When cold storage cannot be read.
 pub async fn run(args: &BackupArgs) -> Result<Exit, CommandError> {
     let BackupCommand::Status(args) = &args.command;
     let cold = storage::open(&args.config)?;
@@ -47,9 +43,9 @@ fn shown(at: SystemTime) -> String {
     time_of(OffsetDateTime::from(at))
 }
 
-/// Whether all backups were made lately, and tried lately if they ever were.
+/// Returns whether all backups are recent, and the last drill too if there was one.
 fn are_recent(LastBackups { backups, drill }: &LastBackups, now: SystemTime) -> bool {
-    // A time in the future by this machine's clock is recent.
+    // A time in the future counts as recent, because clocks differ.
     let is_recent = |at: SystemTime, old| now.duration_since(at).unwrap_or_default() < old;
     backups.iter().all(|one| one.at.is_some_and(|at| is_recent(at, OLD)))
         && drill.is_none_or(|at| is_recent(at, OLD_DRILL))

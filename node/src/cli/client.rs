@@ -1,4 +1,4 @@
-//! Client commands' side of the HTTP API.
+//! The HTTP client that commands call the server with.
 
 use std::error::Error;
 use std::io::{self, Write};
@@ -18,81 +18,60 @@ use crate::api::access::{Credential, LoginSession};
 use crate::api::problem::{PROBLEM_TYPE, ProblemBody};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Searches have deadlines of their own on the server; this one is for a server that hangs.
+/// Only catches a server that hangs: the server enforces the deadlines of searches itself.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(600);
-/// Bytes of an answer that are kept in memory.
+/// Bytes of a response that are buffered in memory.
 const IN_MEMORY: usize = 8 << 20;
 
-/// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// `--server` is no address.
     #[error("`{0}` is not the address of a server; give one such as http://127.0.0.1:8080")]
     Address(String),
-    /// Nothing listens there.
     #[error(
         "no server answers at {server}; start one with:\n\n  {program} serve --index .\n\n\
          or name another with --server URL or AETERNA_SERVER"
     )]
     NotRunning {
-        /// The address that was tried.
         server: String,
-        /// How this program was called.
+        /// The program's name as the user typed it.
         program: String,
     },
-    /// No encrypted connection can be made.
     #[error("cannot connect securely to {server}: {reason}; {advice}")]
     Tls {
-        /// The address.
         server: String,
-        /// What TLS says.
         reason: String,
-        /// What helps.
         advice: &'static str,
     },
-    /// The server's answer is an error.
     #[error("{}", .0.detail)]
     Problem(Box<ProblemBody>),
-    /// The answer is none of this API.
+    /// The response is not one of this API.
     #[error("{server} did not answer as an Aeterna server does ({detail}); check --server")]
     Unexpected {
-        /// The address.
         server: String,
-        /// What came.
         detail: String,
     },
-    /// The file with the user's sign-ins cannot be used.
     #[error(transparent)]
     Credentials(#[from] CredentialsError),
-    /// A large answer cannot be kept.
     #[error("cannot write the answer to a temporary file: {0}; free space there or set TMPDIR")]
     File(io::Error),
-    /// The connection broke.
     #[error("the connection to {server} failed: {detail}")]
     Broken {
-        /// The address.
         server: String,
-        /// The reason.
         detail: String,
     },
 }
 
-/// Talks to one server.
 #[derive(Clone, Debug)]
 pub struct Client {
     http: reqwest::Client,
     base: Url,
-    /// What requests are signed in with.
     token: Arc<Mutex<Option<Secret>>>,
-    /// The server as it was typed, and whether `aeterna login` has stored the token for it.
+    /// The server's URL as typed, if the token is one that `aeterna login` has stored.
     stored_for: Option<String>,
 }
 
 impl Client {
-    /// A client of the server at this address, signed in with `AETERNA_TOKEN` or as `aeterna login` has it.
-    ///
-    /// # Errors
-    /// [`ClientError::Address`] when it is none.
+    /// Creates a client that signs in with `AETERNA_TOKEN`, or else with the token that `aeterna login` has stored.
     pub fn new(server: &str) -> Result<Self, ClientError> {
         let wrong = || ClientError::Address(server.to_owned());
         let base = Url::parse(server).map_err(|_| wrong())?;
@@ -110,7 +89,7 @@ impl Client {
             .timeout(ANSWER_TIMEOUT)
             .redirect(reqwest::redirect::Policy::none());
         if loopback {
-            // A proxy of the environment cannot reach this machine's loopback.
+            // A proxy cannot reach this machine's loopback address.
             builder = builder.no_proxy();
         }
         let broken = |detail| ClientError::Broken { server: server.to_owned(), detail };
@@ -130,7 +109,7 @@ impl Client {
         Ok(Self { http, base, token: Arc::new(Mutex::new(token)), stored_for })
     }
 
-    /// A request for `segments` below the base, each escaped where needed.
+    /// Starts a request for a path below the base URL. Each segment is escaped.
     pub fn request(&self, method: Method, segments: &[&str]) -> RequestBuilder {
         let mut url = self.base.clone();
         if let Ok(mut path) = url.path_segments_mut() {
@@ -139,7 +118,6 @@ impl Client {
         self.http.request(method, url)
     }
 
-    /// Sends and reads JSON.
     pub async fn json<T: DeserializeOwned>(
         &self,
         request: RequestBuilder,
@@ -148,7 +126,6 @@ impl Client {
         serde_json::from_slice(&bytes).map_err(|error| self.unexpected(error.to_string()))
     }
 
-    /// Sends a JSON body and returns the answer's bytes as they are.
     pub async fn post_bytes(
         &self,
         segments: &[&str],
@@ -157,7 +134,7 @@ impl Client {
         self.bytes(self.request(Method::POST, segments).json(body)).await
     }
 
-    /// Sends a JSON body. What an answer has beyond [`IN_MEMORY`] is in a temporary file.
+    /// Posts JSON. A response larger than [`IN_MEMORY`] is written to a temporary file.
     pub async fn post_for_file(
         &self,
         segments: &[&str],
@@ -171,14 +148,14 @@ impl Client {
         Ok(file)
     }
 
-    /// Sends, and returns the body of a success.
+    /// Sends a request, and returns the body of a successful response.
     pub async fn bytes(&self, request: RequestBuilder) -> Result<Vec<u8>, ClientError> {
         let response = self.answer(request).await?;
         let bytes = response.bytes().await.map_err(|error| self.failed(&error))?;
         Ok(bytes.to_vec())
     }
 
-    /// Sends, and returns a success.
+    /// Sends a request, and retries once after renewing an expired sign-in. An error status becomes an error.
     async fn answer(&self, request: RequestBuilder) -> Result<Response, ClientError> {
         let again = request.try_clone().filter(|_| self.stored_for.is_some());
         let mut response = self.send(request).await?;
@@ -203,10 +180,10 @@ impl Client {
         request.send().await.map_err(|error| self.failed(&error))
     }
 
-    /// Replaces a stored credential that has expired; returns whether that worked. The server says why where not.
+    /// Renews an expired stored credential, and returns whether that worked.
     async fn renew(&self) -> bool {
         let Some(server) = &self.stored_for else { return false };
-        // Many providers take a refresh token once, and end the sign-in when it comes again.
+        // Many providers accept a refresh token only once, and end the sign-in if it is reused.
         let locked = match credentials::lock().await {
             Ok(locked) => locked,
             Err(error) => {
@@ -219,7 +196,7 @@ impl Client {
         };
         let is_renewed = self.token().is_some_and(|known| !known.matches(&token));
         if is_renewed {
-            // By another command.
+            // Another command has renewed it in the meantime.
             self.set_token(&token);
             return true;
         }
@@ -279,14 +256,14 @@ impl Client {
     }
 }
 
-/// The error of TLS that another one has for its cause.
+/// Finds a TLS error among the causes of an error.
 fn tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
     let mut next = Some(error);
     while let Some(error) = next {
         if let Some(found) = error.downcast_ref() {
             return Some(found);
         }
-        // An error of I/O is not the source of itself, but may hold what is looked for.
+        // `io::Error::source` skips the error that it wraps.
         let held = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
         next = held.map(|held| held as &(dyn Error + 'static)).or_else(|| error.source());
     }
@@ -295,7 +272,7 @@ fn tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> 
 
 fn advice(error: &rustls::Error) -> &'static str {
     match error {
-        // A bad signature: an authority of the same name is trusted, with another key.
+        // A bad signature means that a trusted authority has the same name but another key.
         rustls::Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
         ) => {

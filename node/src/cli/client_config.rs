@@ -1,4 +1,4 @@
-//! `client.toml`: which server commands use where neither `--server` nor `AETERNA_SERVER` names one.
+//! `client.toml`, which names the server for commands without `--server` and `AETERNA_SERVER`.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use crate::config;
 use crate::files::write_durably;
 
-/// Environment variable with the server's URL.
 pub const SERVER_VARIABLE: &str = "AETERNA_SERVER";
 const FILE: &str = "client.toml";
 const DEFAULT_SERVER: &str = "http://127.0.0.1:8080";
@@ -19,7 +18,6 @@ struct ClientConfig {
     server: Option<String>,
 }
 
-/// The file cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot use {path}, which names your server: {reason}; correct or remove it")]
 pub struct ClientConfigError {
@@ -27,10 +25,7 @@ pub struct ClientConfigError {
     reason: String,
 }
 
-/// The server that the file names, or the default.
-///
-/// # Errors
-/// When the file cannot be read.
+/// Returns the server that the file names, or the default.
 pub fn server() -> Result<String, ClientConfigError> {
     server_in(&config::folder())
 }
@@ -46,17 +41,13 @@ fn server_in(folder: &Path) -> Result<String, ClientConfigError> {
     Ok(server.unwrap_or_else(|| DEFAULT_SERVER.to_owned()))
 }
 
-/// The server that the environment names.
 pub fn server_of_environment() -> Option<String> {
     std::env::var(SERVER_VARIABLE).ok().filter(|server| !server.is_empty())
 }
 
-/// Writes the server into the file, unless commands use it already. Returns the file where it has changed.
-///
-/// # Errors
-/// When the file cannot be read or written.
+/// Saves the server in the file, unless commands already use it. Returns the file's path if it was changed.
 pub fn remember(server: &str) -> Result<Option<PathBuf>, ClientConfigError> {
-    // The environment comes before the file, which would change nothing.
+    // The environment takes precedence over the file.
     if server_of_environment().is_some() || self::server()? == server {
         return Ok(None);
     }

@@ -1,4 +1,4 @@
-//! `aeterna cluster status`, and the tables of clusters.
+//! `aeterna cluster status`, and the tables of nodes and shards.
 
 use std::fmt::Write as _;
 use std::io::{self, IsTerminal, Write};
@@ -13,15 +13,11 @@ use super::terminal::{columns, printable};
 use super::{CommandError, Exit};
 use crate::api::cluster::{ClusterStatus, Health, Node, Shard};
 
-/// How often `--watch` asks.
+/// Polling interval of `--watch`.
 const WATCH_EVERY: Duration = Duration::from_secs(1);
-/// Shards that a table lists one by one.
+/// Maximum number of shards that the status lists individually.
 const LISTED_SHARDS: usize = 6;
 
-/// Runs `aeterna cluster status`.
-///
-/// # Errors
-/// When the server does not answer, or the output cannot be written.
 pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let mut shown = String::new();
@@ -47,7 +43,6 @@ pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
     }
 }
 
-/// The state of the cluster as a server sees it.
 pub async fn ask(client: &Client) -> Result<ClusterStatus, ClientError> {
     client.json(client.request(Method::GET, &["api", "v1", "cluster"])).await
 }
@@ -66,18 +61,18 @@ fn json_line(status: &ClusterStatus) -> Result<String, CommandError> {
     Ok(format!("{text}\n"))
 }
 
-/// Shows a text in the place of the one before, where the terminal can.
+/// Replaces the previous output on a terminal, and appends to it elsewhere.
 pub fn redraw(before: &str, now: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     if out.is_terminal() && !before.is_empty() {
-        // Up to the first line of what was shown, and clear from there.
+        // Move the cursor up to the previous output, and clear the screen from there.
         write!(out, "\x1b[{}A\x1b[J", before.lines().count())?;
     }
     out.write_all(now.as_bytes())?;
     out.flush()
 }
 
-/// The state as a table for a person.
+/// Formats the status for a person.
 pub fn table(status: &ClusterStatus) -> String {
     let mut text = String::new();
     let raft = &status.raft;
@@ -134,11 +129,9 @@ pub fn table(status: &ClusterStatus) -> String {
     text
 }
 
-/// Heading of a table of nodes.
 pub const NODE_HEADING: [&str; 8] =
     ["NODE", "STATE", "ROLE", "OWNS", "SERVES", "HEARTBEAT", "DISK FREE", "HTTP"];
 
-/// Its rows.
 pub fn node_rows(nodes: &[Node]) -> Vec<[String; 8]> {
     let row = |node: &Node| {
         [
@@ -155,11 +148,9 @@ pub fn node_rows(nodes: &[Node]) -> Vec<[String; 8]> {
     nodes.iter().map(row).collect()
 }
 
-/// Heading of a table of shards.
 pub const SHARD_HEADING: [&str; 9] =
     ["SHARD", "STATE", "EPOCH", "OWNER", "COPIES", "MOVES TO", "PIN", "SIZE", "WAITS FOR"];
 
-/// Its rows.
 pub fn shard_rows(shards: &[Shard]) -> Vec<[String; 9]> {
     let row = |shard: &Shard| {
         let name = |name: &Option<String>| printable(name.as_deref().unwrap_or("-").as_bytes());
@@ -182,12 +173,12 @@ fn left(remaining_ms: Option<u64>) -> String {
     remaining_ms.map_or_else(String::new, |left| format!(", {} s left", left.div_ceil(1_000)))
 }
 
-/// Of a node that has not told of its disk nothing is known.
+/// Unknown for a node that has not gossiped its disk size yet.
 fn disk_free(node: &Node) -> String {
     if node.disk_total == 0 { "-".to_owned() } else { HumanBytes(node.disk_free).to_string() }
 }
 
-/// Heartbeats younger than this are not worth a number.
+/// The age of a younger heartbeat is not printed.
 const FRESH_MS: u64 = 2_000;
 
 fn heartbeat(age_ms: u64) -> String {

@@ -1,4 +1,4 @@
-//! The commands of clusters: part of the one definition in [`super::args`].
+//! Arguments of `cluster`, `shard`, `node`, `backup` and `storage`.
 
 use std::path::PathBuf;
 
@@ -6,15 +6,12 @@ use clap::{Args, Subcommand};
 
 use super::args::{ConfigArgs, ServerArgs};
 
-/// `aeterna cluster`.
 #[derive(Debug, Args)]
 pub struct ClusterArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: ClusterCommand,
 }
 
-/// What `aeterna cluster` can do.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
     /// Run a cluster of several nodes on this machine.
@@ -25,7 +22,6 @@ pub enum ClusterCommand {
     Recover(ClusterRecoverArgs),
 }
 
-/// `aeterna cluster recover`.
 #[derive(Debug, Args)]
 #[command(
     after_help = "With --lost, a running node does it: it checks that the named voters do not answer, restarts, and is the only voter
@@ -41,10 +37,8 @@ pub struct ClusterRecoverArgs {
     /// Voter that is lost for ever; name each one that does not run.
     #[arg(long, value_name = "NODE")]
     pub lost: Vec<String>,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
-    /// Configuration.
     #[command(flatten)]
     pub config: ConfigArgs,
     /// Show the plan without changing anything.
@@ -55,7 +49,6 @@ pub struct ClusterRecoverArgs {
     pub yes: bool,
 }
 
-/// `aeterna cluster dev`.
 #[derive(Debug, Args)]
 #[command(after_help = "Prints one JSON line per node, then the cluster status until Ctrl-C.
 
@@ -77,7 +70,6 @@ pub struct ClusterDevArgs {
     pub set: Vec<(String, String)>,
 }
 
-/// `aeterna cluster status`.
 #[derive(Debug, Args)]
 pub struct ClusterStatusArgs {
     /// Print the HTTP API's JSON response.
@@ -86,18 +78,14 @@ pub struct ClusterStatusArgs {
     /// Print the status again whenever it changes, until Ctrl-C.
     #[arg(long)]
     pub watch: bool,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
 }
 
-/// `aeterna code-search shard`.
 #[derive(Debug, Args)]
 pub struct ShardArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: ShardCommand,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
     /// Print the HTTP API's JSON response.
@@ -105,7 +93,6 @@ pub struct ShardArgs {
     pub json: bool,
 }
 
-/// What `aeterna code-search shard` can do.
 #[derive(Debug, Subcommand)]
 pub enum ShardCommand {
     /// List shards with their owners and states.
@@ -138,13 +125,10 @@ pub enum ShardCommand {
     },
 }
 
-/// `aeterna code-search node`.
 #[derive(Debug, Args)]
 pub struct NodeArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: NodeCommand,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
     /// Print the HTTP API's JSON response.
@@ -152,7 +136,6 @@ pub struct NodeArgs {
     pub json: bool,
 }
 
-/// What `aeterna code-search node` can do.
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
     /// List the nodes.
@@ -177,15 +160,12 @@ pub enum NodeCommand {
     },
 }
 
-/// `aeterna backup`.
 #[derive(Debug, Args)]
 pub struct BackupArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: BackupCommand,
 }
 
-/// What `aeterna backup` can do.
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
     /// Show when the last backups were made, and last restored by a drill. Exit status: 0 for backups within 36 hours and
@@ -193,7 +173,6 @@ pub enum BackupCommand {
     Status(BackupStatusArgs),
 }
 
-/// `aeterna backup status`.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Reads cold storage directly, with a node's configuration. `aeterna docs recovery` describes backups."
@@ -202,20 +181,16 @@ pub struct BackupStatusArgs {
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
-    /// Configuration.
     #[command(flatten)]
     pub config: ConfigArgs,
 }
 
-/// `aeterna code-search storage`.
 #[derive(Debug, Args)]
 pub struct StorageArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: StorageCommand,
 }
 
-/// What `aeterna code-search storage` can do.
 #[derive(Debug, Subcommand)]
 pub enum StorageCommand {
     /// Check that cold storage is complete. Exit status: 0 complete, 1 files are missing or damaged,
@@ -223,7 +198,6 @@ pub enum StorageCommand {
     Verify(StorageVerifyArgs),
 }
 
-/// `aeterna code-search storage verify`.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Reads cold storage directly, with a node's configuration, whether nodes are running or not. \
@@ -240,7 +214,6 @@ pub struct StorageVerifyArgs {
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
-    /// Configuration.
     #[command(flatten)]
     pub config: ConfigArgs,
 }

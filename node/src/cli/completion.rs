@@ -1,5 +1,5 @@
-//! Completion in shells. Their scripts ask the program which words may follow, and the program asks the server for names
-//! of repositories and nodes.
+//! Shell completion. The shell's script asks this program for candidates, and the program asks the server for names of
+//! repositories and nodes.
 
 use std::ffi::OsStr;
 use std::io::{self, Write};
@@ -15,23 +15,19 @@ use super::args::Cli;
 use super::client::Client;
 use super::{CommandError, Exit, NAME, client_config, credentials, shell_quoted};
 
-/// Environment variable by which the scripts ask.
+/// Environment variable that marks a call from a completion script.
 const VARIABLE: &str = "AETERNA_COMPLETE";
-/// Who presses Tab does not wait longer for the server.
+/// Time limit for the server, because the user is waiting at the prompt.
 const TIMEOUT: Duration = Duration::from_millis(700);
-/// Names that the server is asked for.
+/// Maximum number of names requested from the server.
 const MOST: &str = "500";
-/// zsh loads the script when it is first needed, and expects words from it at once.
+/// zsh loads the script on first use, and expects candidates from that same call.
 const ZSH_FIRST_USE: &str = r#"
 if [ "$funcstack[1]" = "_aeterna" ]; then
     _clap_dynamic_completer_aeterna "$@"
 fi
 "#;
 
-/// Prints the script that a shell completes commands with.
-///
-/// # Errors
-/// When the output cannot be written.
 pub fn print_script(shell: Shell) -> Result<Exit, CommandError> {
     let shells = Shells::builtins();
     let name = shell.to_string();
@@ -47,15 +43,15 @@ pub fn print_script(shell: Shell) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// Answers a shell's script; returns whether one has asked.
+/// Answers a completion request. Returns false if this call is not one.
 pub fn answer() -> bool {
     let folder = std::env::current_dir().ok();
     let program = CompleteEnv::with_factory(|| with_names(Cli::command())).var(VARIABLE);
-    // An error would be printed between the prompt and what is typed.
+    // An error message would garble the prompt.
     program.try_complete(std::env::args_os(), folder.as_deref()).unwrap_or(true)
 }
 
-/// The commands, with completion of arguments that name something on the server.
+/// Adds completion to the arguments that name a repository or a node.
 fn with_names(command: Command) -> Command {
     let command = command.mut_args(|argument| match argument.get_id().as_str() {
         "repository" => argument.add(ArgValueCompleter::new(repositories)),
@@ -78,26 +74,26 @@ fn nodes(typed: &OsStr) -> Vec<CompletionCandidate> {
     candidates(&typed.to_string_lossy(), ask(&["cluster", "nodes"], &[], "nodes"))
 }
 
-/// Names that begin as typed. Bash inserts them as they are, and others choose the names of repositories: one that a shell
-/// would read as more than a word is left out.
+/// Returns the names with the typed prefix. Names with shell metacharacters are omitted: Bash inserts candidates
+/// unquoted, and other people choose the names of repositories.
 fn candidates(typed: &str, names: Vec<String>) -> Vec<CompletionCandidate> {
     let fits = |name: &String| name.starts_with(typed) && shell_quoted(name) == *name;
     names.into_iter().filter(fits).map(CompletionCandidate::new).collect()
 }
 
-/// The names in a list of the API; none where the server does not answer in time.
+/// Returns the names in a list of the API; none if the server does not answer in time.
 fn ask(path: &[&str], query: &[(&str, &str)], list: &str) -> Vec<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let Ok(runtime) = runtime else { return Vec::new() };
     let answer = runtime.block_on(async { tokio::time::timeout(TIMEOUT, get(path, query)).await });
-    // The lookup of a host's address cannot be cancelled, and is not waited for.
+    // A DNS lookup cannot be cancelled, so do not wait for it.
     runtime.shutdown_background();
     let answer = answer.ok().flatten().unwrap_or_default();
     let entries = answer[list].as_array().into_iter().flatten();
     entries.filter_map(|entry| entry["name"].as_str()).map(str::to_owned).collect()
 }
 
-/// Without the client's renewal of an expired sign-in: cut off at the timeout, it would end the sign-in.
+/// Does not renew an expired sign-in: a renewal that the timeout interrupts would end the sign-in.
 async fn get(path: &[&str], query: &[(&str, &str)]) -> Option<Value> {
     let words: Vec<String> =
         std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
@@ -112,7 +108,7 @@ async fn get(path: &[&str], query: &[(&str, &str)]) -> Option<Value> {
     request.send().await.ok()?.error_for_status().ok()?.json().await.ok()
 }
 
-/// The value of `--server`. Bash takes words apart at `:` and `=`.
+/// Returns the value of `--server`. Bash splits words at `:` and `=`.
 fn typed_server(words: &[String]) -> Option<String> {
     let line = words.join(" ").replace(" : ", ":").replace(" :", ":").replace(" = ", "=");
     let mut words = line.split([' ', '=']).skip_while(|word| *word != "--server");

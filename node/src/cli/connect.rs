@@ -14,13 +14,9 @@ use crate::api::connections::{
     ConnectRequest, Connection, ConnectionList, FilterChange, Permissions,
 };
 
-/// How often a new connection is looked at until its repositories are added.
+/// Polling interval of `--wait`.
 const POLL: Duration = Duration::from_millis(500);
 
-/// Runs one of the commands.
-///
-/// # Errors
-/// When the server does not answer or refuses, or the output cannot be written.
 pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let connection = match &args.command {
@@ -77,7 +73,7 @@ fn request(args: &AddForgeArgs) -> Result<ConnectRequest, CommandError> {
             "give the URL of a forge, or one of the commands in `--help`".to_owned(),
         )
     })?;
-    // `--include ''` sets back.
+    // `--include ''` resets the list.
     let list = |all: &[String]| {
         let named = all.iter().filter(|one| !one.is_empty()).cloned().collect();
         (!all.is_empty()).then_some(named)
@@ -99,7 +95,7 @@ fn request(args: &AddForgeArgs) -> Result<ConnectRequest, CommandError> {
     Ok(ConnectRequest { url, kind: args.kind.clone(), filter, permissions, show_private })
 }
 
-/// Waits until the forge is listed again, and its repositories are added.
+/// Waits until the forge has been queried again, and its repositories are added.
 async fn listed(client: &Client, before: Connection) -> Result<Connection, CommandError> {
     loop {
         tokio::time::sleep(POLL).await;
@@ -113,7 +109,7 @@ async fn listed(client: &Client, before: Connection) -> Result<Connection, Comma
     }
 }
 
-/// The connection with this id or URL.
+/// Finds a connection by its id or URL.
 async fn find(client: &Client, which: &str) -> Result<Connection, CommandError> {
     let plain = |url: &str| {
         let url = url.trim().trim_end_matches('/');
@@ -129,7 +125,7 @@ async fn find(client: &Client, which: &str) -> Result<Connection, CommandError> 
     })
 }
 
-/// Whether the forge tells by itself what happens, or how it can be made to.
+/// Describes the connection's webhook, or how to set one up.
 fn webhook_of(connection: &Connection) -> String {
     match &connection.webhook {
         _ if connection.has_webhook => "added".to_owned(),
@@ -178,7 +174,7 @@ fn print_connections(connections: &[Connection]) -> io::Result<()> {
     print_headed_table(["URL", "KIND", "REPOSITORIES", "STATE"], rows.collect())
 }
 
-/// Everything that is known of a connection, one fact a line.
+/// Formats a connection, one field per line.
 fn details(connection: &Connection) -> String {
     let filter = serde_json::to_string(&connection.filter).unwrap_or_default();
     let facts = [

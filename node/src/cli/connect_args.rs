@@ -1,10 +1,9 @@
-//! `aeterna connect`: part of the one definition in [`super::args`].
+//! Arguments of `connect`.
 
 use clap::{Args, Subcommand};
 
 use super::args::ServerArgs;
 
-/// `aeterna connect`.
 #[derive(Debug, Args)]
 #[command(
     args_conflicts_with_subcommands = true,
@@ -23,13 +22,10 @@ Examples:
   aeterna connect list"
 )]
 pub struct ConnectArgs {
-    /// Manage connections.
     #[command(subcommand)]
     pub command: Option<ConnectCommand>,
-    /// Forge to add.
     #[command(flatten)]
     pub add: AddForgeArgs,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
     /// Print the HTTP API's JSON response.
@@ -37,35 +33,34 @@ pub struct ConnectArgs {
     pub json: bool,
 }
 
-/// A forge to add.
 #[derive(Debug, Args)]
 pub struct AddForgeArgs {
     /// URL of a forge, or of an organisation, group or user on it.
     pub url: Option<String>,
     /// Kind of forge: github, gitlab, gitea (also Forgejo), bitbucket, or list for a text with a URL in each line.
-    /// Default: found out.
+    /// Default: detected.
     #[arg(long)]
     pub kind: Option<String>,
     /// Only repositories whose name matches this glob; repeatable.
     #[arg(long, value_name = "GLOB")]
     pub include: Vec<String>,
-    /// No repositories whose name matches this glob; repeatable.
+    /// Skip repositories whose name matches this glob; repeatable.
     #[arg(long, value_name = "GLOB")]
     pub exclude: Vec<String>,
     /// Only repositories with this topic; repeatable.
     #[arg(long = "topic", value_name = "TOPIC")]
     pub topics: Vec<String>,
-    /// No forks.
+    /// Skip forks.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub no_forks: Option<bool>,
-    /// No archived repositories.
+    /// Skip archived repositories.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub no_archived: Option<bool>,
     /// Also issues, pull requests, wikis, users and organisations: `type:issue`, `type:pr`, `type:wiki`, `type:user` and
     /// `type:org` search them.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub issues: Option<bool>,
-    /// No repositories larger than this many MiB; 0 for any size.
+    /// Skip repositories larger than this many MiB; 0 for any size.
     #[arg(long, value_name = "MIB")]
     pub max_size: Option<u64>,
     /// Who finds its repositories: everyone whom the policies allow, or only those of them who may read them on
@@ -77,7 +72,6 @@ pub struct AddForgeArgs {
     pub wait: bool,
 }
 
-/// What `aeterna connect` can do beside connecting.
 #[derive(Debug, Subcommand)]
 pub enum ConnectCommand {
     /// List connections.
@@ -89,12 +83,12 @@ pub enum ConnectCommand {
         #[arg(value_name = "URL")]
         which: String,
     },
-    /// Ask a forge now what it has.
+    /// Query a forge for its repositories now.
     Sync {
         /// URL or id.
         #[arg(value_name = "URL")]
         which: String,
-        /// Wait until that is done, and all repositories are added.
+        /// Wait until all repositories are added.
         #[arg(long)]
         wait: bool,
     },

@@ -1,4 +1,4 @@
-//! `aeterna credential`: part of the one definition in [`super::args`].
+//! Arguments of `credential`.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,6 @@ use clap::{Args, Subcommand};
 
 use super::args::ServerArgs;
 
-/// `aeterna credential`.
 #[derive(Debug, Args)]
 #[command(
     after_help = "A credential is for a host, or for folders on it; the most specific one is used. Its secret is read from \
@@ -20,10 +19,8 @@ Examples:
   aeterna credential test git.example.com/acme https://git.example.com/acme/app"
 )]
 pub struct CredentialArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: CredentialCommand,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
     /// Print the HTTP API's JSON response.
@@ -31,7 +28,6 @@ pub struct CredentialArgs {
     pub json: bool,
 }
 
-/// What `aeterna credential` can do.
 #[derive(Debug, Subcommand)]
 pub enum CredentialCommand {
     /// Add a credential for private repositories.
@@ -52,7 +48,6 @@ pub enum CredentialCommand {
         /// Host and folders as listed, or id.
         #[arg(value_name = "PREFIX")]
         which: String,
-        /// Secret.
         #[command(flatten)]
         secret: SecretArgs,
         /// File with the SSH host's new keys. The private key stays, unless it is replaced as well.
@@ -68,7 +63,6 @@ pub enum CredentialCommand {
     },
 }
 
-/// Where a secret is.
 #[derive(Debug, Args)]
 pub struct SecretArgs {
     /// Read the secret from a file. Default: standard input, or a prompt on a terminal.
@@ -88,12 +82,10 @@ pub struct SecretArgs {
     pub days: Option<u32>,
 }
 
-/// `aeterna credential add`.
 #[derive(Debug, Args)]
 pub struct AddArgs {
     /// Host, and folders if it is for some of its repositories only, such as git.example.com/acme.
     pub prefix: String,
-    /// Secret.
     #[command(flatten)]
     pub secret: SecretArgs,
     /// User name for a password, or for a token that needs one.

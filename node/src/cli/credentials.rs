@@ -1,4 +1,4 @@
-//! What commands sign in with: `AETERNA_TOKEN`, or what `aeterna login` has stored for the server.
+//! The token that commands sign in with: `AETERNA_TOKEN`, or the one that `aeterna login` has stored for the server.
 
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
@@ -12,15 +12,13 @@ use crate::api::access::Credential;
 use crate::config;
 use crate::files::write_durably;
 
-/// Environment variable with an API token.
 pub const TOKEN_VARIABLE: &str = "AETERNA_TOKEN";
 const FILE: &str = "credentials.json";
 const LOCK: &str = "credentials.lock";
-/// How long a command waits for others that renew a sign-in.
+/// How long a command waits while another one renews a sign-in.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(60);
 const LOCK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The file cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot use {path}, which keeps your sign-ins: {source}")]
 pub struct CredentialsError {
@@ -32,7 +30,7 @@ fn path() -> PathBuf {
     config::folder().join(FILE)
 }
 
-/// Credentials by server.
+/// Returns the stored credentials by server.
 fn read() -> Result<BTreeMap<String, Credential>, CredentialsError> {
     let path = path();
     match fs::read(&path) {
@@ -50,34 +48,27 @@ fn write(credentials: &BTreeMap<String, Credential>) -> Result<(), CredentialsEr
     written.map_err(|source| CredentialsError { path, source })
 }
 
-/// One server is one however its address was typed.
+/// Normalises a server's URL, so that different spellings share one entry.
 fn key(server: &str) -> String {
     server.trim_end_matches('/').to_ascii_lowercase()
 }
 
-/// The credential for a server.
-///
-/// # Errors
-/// When the file with it cannot be read.
 pub fn of(server: &str) -> Result<Option<Credential>, CredentialsError> {
     Ok(read()?.remove(&key(server)))
 }
 
-/// What requests to a server are signed in with: `AETERNA_TOKEN`, or the stored credential.
+/// Returns `AETERNA_TOKEN`, or else the stored token for a server.
 pub fn token(server: &str) -> Option<Secret> {
     let given = std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.is_empty());
     given.or_else(|| Some(of(server).ok()??.token)).map(Secret::new)
 }
 
-/// The right to change the file, which one command has at a time.
+/// An exclusive lock on the credentials file.
 pub struct Locked {
     _file: File,
 }
 
-/// Waits for other commands that change the file.
-///
-/// # Errors
-/// When the file cannot be locked.
+/// Waits until no other command holds the lock.
 pub async fn lock() -> Result<Locked, CredentialsError> {
     let path = config::folder().join(LOCK);
     let failed = |source| CredentialsError { path: path.clone(), source };
@@ -96,20 +87,14 @@ pub async fn lock() -> Result<Locked, CredentialsError> {
 }
 
 impl Locked {
-    /// Stores the credential for a server, for its owner alone to read.
-    ///
-    /// # Errors
-    /// When the file cannot be read or written.
+    /// Stores a server's credential in a file that only its owner can read.
     pub fn store(&self, server: &str, credential: Credential) -> Result<(), CredentialsError> {
         let mut all = read()?;
         all.insert(key(server), credential);
         write(&all)
     }
 
-    /// Forgets the credential for a server; returns whether there was one.
-    ///
-    /// # Errors
-    /// When the file cannot be read or written.
+    /// Removes a server's credential, and returns whether there was one.
     pub fn forget(&self, server: &str) -> Result<bool, CredentialsError> {
         let mut all = read()?;
         let is_known = all.remove(&key(server)).is_some();

@@ -20,20 +20,18 @@ use super::{CommandError, Exit};
 use crate::files::write_durably;
 use crate::serve::{Folders, SERVER_FILE, ServerFacts, is_other_server_file};
 
-/// How long a node may take until it answers.
+/// Time limit for a node's start.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// How often the start of a node, and the state of the cluster, is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 const SHOW_EVERY: Duration = Duration::from_secs(1);
-/// Time that nodes get to hand over and end, before they are ended.
+/// Time limit for a graceful shutdown, after which nodes are killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
-/// Ports that no system gives to a socket that asks for any (those begin at 32,768 on Linux, at 49,152 by
-/// RFC 6335), so that none is taken while a node is about to start, or to start again.
+/// Below the ephemeral ports (from 32,768 on Linux, from 49,152 by RFC 6335), so that no other socket gets a node's
+/// port while the node starts or restarts.
 const GOSSIP_PORTS: Range<u16> = 20_000..32_000;
-/// How far apart two processes begin to look for theirs.
+/// Distance between the first ports that two processes try.
 const PORTS_OF_A_PROCESS: u32 = 64;
 
-/// What is told of a node when it runs.
 #[derive(Serialize, Deserialize)]
 struct Started {
     name: String,
@@ -43,7 +41,6 @@ struct Started {
     gossip: String,
 }
 
-/// A node process.
 struct Process {
     name: String,
     data: PathBuf,
@@ -51,10 +48,6 @@ struct Process {
     ended: bool,
 }
 
-/// Runs `aeterna cluster dev`.
-///
-/// # Errors
-/// When a node does not start.
 pub async fn run(args: &ClusterDevArgs) -> Result<Exit, CommandError> {
     let folder = std::path::absolute(&args.dir)?;
     fs::create_dir_all(&folder).map_err(|error| in_folder(&folder, &error))?;
@@ -75,7 +68,7 @@ pub async fn run(args: &ClusterDevArgs) -> Result<Exit, CommandError> {
             ("cluster.join", join.clone()),
             ("cluster.shards", args.shards.to_string()),
             ("cluster.key_file", key.display().to_string()),
-            // All nodes share the disk of whoever tries this, however full it is.
+            // All nodes share the developer's disk, however full it is.
             ("cluster.disk_high_percent", "100".to_owned()),
             ("cold_storage.provider", "local".to_owned()),
             ("cold_storage.path", folder.join("cold").display().to_string()),
@@ -99,22 +92,22 @@ fn in_folder(folder: &Path, error: &io::Error) -> CommandError {
     CommandError::Other(format!("cannot use {}: {error}; choose another --dir", folder.display()))
 }
 
-/// The cluster's key, made when the folder is first used.
+/// Returns the cluster's key file, and creates it on first use.
 fn key_file(folder: &Path) -> io::Result<PathBuf> {
     let path = folder.join("cluster.key");
     if !path.exists() {
-        // Each has 122 random bits.
+        // Each UUID has 122 random bits.
         let key = format!("{}{}\n", Uuid::new_v4().simple(), Uuid::new_v4().simple());
         write_durably(&path, key.as_bytes())?;
     }
     Ok(path)
 }
 
-/// A free UDP port. Every node has to know those of all before any runs.
+/// A free UDP port. Every node must know all of them before the first one starts.
 struct GossipPort {
     port: u16,
-    /// The TCP port of this number, which nobody needs: a second `cluster dev` that cannot have it
-    /// leaves the UDP port alone, whether or not its node runs just now.
+    /// The TCP port with the same number serves as a lock: another `cluster dev` that cannot bind it skips the UDP
+    /// port, even while this node is down.
     _reserved: TcpListener,
 }
 
@@ -207,7 +200,7 @@ impl Process {
     }
 }
 
-/// Tells of each node, and then how the cluster is, for as long as any node runs.
+/// Prints each node's addresses, and then the cluster's status for as long as any node runs.
 async fn show(processes: &mut [Process]) -> Result<(), CommandError> {
     let mut clients = Vec::new();
     for process in processes.iter_mut() {
@@ -250,7 +243,7 @@ async fn show(processes: &mut [Process]) -> Result<(), CommandError> {
 /// Asks every node to stop, and waits for them.
 async fn stop(mut processes: Vec<Process>) {
     for process in &mut processes {
-        // The end of its standard input is what asks it.
+        // A node stops when its standard input closes.
         drop(process.child.stdin.take());
     }
     let all = async {
@@ -262,7 +255,7 @@ async fn stop(mut processes: Vec<Process>) {
     };
     if tokio::time::timeout(STOP_TIMEOUT, all).await.is_err() {
         for process in &mut processes {
-            // One that has ended by itself cannot be ended again.
+            // This fails if the process has already exited.
             let _ = process.child.start_kill();
         }
     }

@@ -1,5 +1,4 @@
-//! `serve --index`: adds or syncs repositories at the start, shows how far they are, and ends with
-//! a command that searches them.
+//! `serve --index`: adds or syncs repositories at the start, shows their progress, and prints an example search.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -18,7 +17,7 @@ use super::{client_config, program, shell_quoted};
 use crate::api::repos::Repository;
 use crate::api::time_of;
 
-/// A search that finds something in most repositories of the language.
+/// For each language, a query that matches in most of its repositories.
 const EXAMPLES: &[(&str, &str)] = &[
     ("Rust", "fn main lang:rust"),
     ("Go", "func main lang:go"),
@@ -36,7 +35,6 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("Scala", "def main lang:scala"),
 ];
 
-/// Adds or syncs each, waits for them, and prints the command.
 pub async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
     let jobs = urls.into_iter().map(|url| tokio::spawn(one(Arc::clone(&manager), url)));
     let mut ready = Vec::new();
@@ -47,11 +45,11 @@ pub async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
         Some(name) => example(&manager, name).await,
         None => "fn main lang:rust".to_owned(),
     };
-    // Whoever started the server may have closed its output.
+    // The parent process may have closed the output.
     let _ = writeln!(io::stdout(), "{}", command(&example, &server));
 }
 
-/// The name of the repository, once it can be searched.
+/// Indexes one repository, and returns its name once it is searchable.
 async fn one(manager: Arc<RepoManager>, url: String) -> Option<String> {
     let started = start(&manager, &url).await;
     let mut follower = Follower::new();
@@ -91,7 +89,7 @@ async fn one(manager: Arc<RepoManager>, url: String) -> Option<String> {
     }
 }
 
-/// Follows the repository from here; with its `updatedAt` from before, where it existed.
+/// Adds or syncs a repository. Also returns its previous `updatedAt`, if it existed.
 async fn start(
     manager: &RepoManager,
     url: &str,
@@ -108,7 +106,7 @@ async fn start(
     Ok((repositories.watch(id).await?, before))
 }
 
-/// A query that finds something in this repository.
+/// Returns a query that has results in this repository.
 async fn example(manager: &Arc<RepoManager>, name: &str) -> String {
     let everything = format!("repo:{name}");
     let visible = manager.for_caller(&Caller::local()).visible();
@@ -137,7 +135,7 @@ async fn example(manager: &Arc<RepoManager>, name: &str) -> String {
     found.await.ok().flatten().unwrap_or(everything)
 }
 
-/// The command as it can be pasted into the shell that started the server.
+/// Returns a search command that can be pasted into the shell that started the server.
 fn command(query: &str, server: &str) -> String {
     let usual = client_config::server_of_environment().is_none()
         && client_config::server().is_ok_and(|usual| usual == server);

@@ -17,13 +17,9 @@ use crate::api::credentials::{
     CredentialTested, RotateRequest, SecretSource,
 };
 
-/// Bytes of a secret, and of a file beside it, at most.
+/// Maximum size in bytes of a secret or a related file.
 const MAX_BYTES: u64 = 64 << 10;
 
-/// Runs `aeterna credential`.
-///
-/// # Errors
-/// When the server does not answer or refuses, or a file or the output cannot be used.
 pub async fn run(args: &CredentialArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
@@ -102,7 +98,7 @@ fn told(changed: &CredentialChanged, what: &str, json: bool) -> Result<(), Comma
     Ok(())
 }
 
-/// The credential with this id or prefix.
+/// Finds a credential by its id or prefix.
 async fn find(client: &Client, which: &str) -> Result<Credential, CommandError> {
     let list: CredentialList = get(client, &["credentials"], &[]).await?;
     let wanted = which.trim_end_matches('/');
@@ -139,7 +135,7 @@ fn request(args: &AddArgs) -> Result<CredentialRequest, CommandError> {
     })
 }
 
-/// The secret, or where it stays.
+/// Returns the secret, or a reference to it in an external store.
 fn source(args: &SecretArgs, prefix: &str) -> Result<SecretSource, CommandError> {
     let is_elsewhere = args.vault.is_some() || args.aws.is_some();
     let value = match &args.file {

@@ -1,4 +1,4 @@
-//! The results of a search on standard output, and what is said about them at the end.
+//! Prints the results of a search, and a summary after them.
 
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, IsTerminal, StdoutLock};
@@ -14,10 +14,9 @@ use super::search_args::SearchArgs;
 use super::terminal::{printable, use_colors};
 use crate::api::search::{Count, Relation, ResultType, SearchResult};
 
-/// Results that are asked for at once.
+/// Page size of search requests.
 const PAGE: u64 = 1000;
 
-/// Results that are being printed.
 pub struct Listing {
     printer: Printer<BufWriter<StdoutLock<'static>>>,
     form: Form,
@@ -25,15 +24,14 @@ pub struct Listing {
     shown: u64,
     /// Whether there are results beyond the limit.
     is_full: bool,
-    /// What the first result is.
+    /// Type of the first result.
     kind: Option<ResultType>,
-    /// Repositories of paths that do not name theirs.
+    /// Repositories of the paths that were printed without a repository.
     repositories: BTreeSet<String>,
     cut: Cut,
 }
 
 impl Listing {
-    /// In the form that the arguments ask for.
     pub fn new(args: &SearchArgs, limit: Option<u64>) -> Self {
         let terminal = io::stdout().is_terminal();
         let form = match (args.files_with_matches, args.count, terminal) {
@@ -57,22 +55,20 @@ impl Listing {
         }
     }
 
-    /// Whether a person reads it.
+    /// Returns whether the output is for a person, not for a program.
     pub fn is_for_people(&self) -> bool {
         self.form == Form::Grouped
     }
 
-    /// Number of results.
     pub fn shown(&self) -> u64 {
         self.shown
     }
 
-    /// Results of the next page, where there is a limit.
+    /// Returns the size of the next page, if there is a limit.
     pub fn left(&self) -> Option<u64> {
         self.limit.map(|limit| (limit - self.shown).min(PAGE))
     }
 
-    /// Prints the results of a page.
     pub fn page(&mut self, found: &mut Found) -> Result<(), CommandError> {
         if self.shown == 0 && found.results == 1 {
             self.printer.show_whole_files();
@@ -110,7 +106,7 @@ impl Listing {
         Ok(())
     }
 
-    /// Ends the output, and says what is not in it.
+    /// Ends the output, and reports what was left out.
     pub fn end(self, query: &str, count: Count, has_more: bool) -> Result<(), CommandError> {
         self.printer.finish()?;
         self.cut.tell();
@@ -122,7 +118,7 @@ impl Listing {
     }
 }
 
-/// Which lines of files are printed.
+/// Returns which lines of each file are printed.
 fn lines(args: &SearchArgs, form: Form) -> Lines {
     let GrepArgs { after_context, before_context, only_matching, max_count, null, .. } = args.grep;
     let count =
@@ -154,7 +150,7 @@ fn check_file(result: &SearchResult) -> Result<(), CommandError> {
     }
 }
 
-/// Says that paths for an editor are of more than one repository.
+/// Warns that the paths for an editor belong to several repositories.
 fn several(repositories: &BTreeSet<String>) {
     if let (true, Some(first)) = (repositories.len() > 1, repositories.first()) {
         eprintln!(
@@ -165,7 +161,7 @@ fn several(repositories: &BTreeSet<String>) {
     }
 }
 
-/// Files that have more matches than an answer has of each.
+/// Files with more matches than the server returns per file.
 #[derive(Default)]
 struct Cut {
     files: u64,
@@ -190,7 +186,7 @@ impl Cut {
     }
 }
 
-/// A count for a person.
+/// Formats a count for a person.
 pub fn total(count: Count) -> String {
     match count.relation {
         Relation::Eq => format!("{}", count.value),

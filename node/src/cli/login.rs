@@ -12,9 +12,6 @@ use super::{client_config, credentials};
 use crate::api::access::{LoginPoll, LoginSession, LoginStarted, Me};
 
 /// Signs in through the server's identity provider. Later commands use that server.
-///
-/// # Errors
-/// When the server or its provider refuses, or the credential cannot be stored.
 pub async fn login(args: &LoginArgs) -> Result<Exit, CommandError> {
     let server = &args.server.server;
     let client = Client::new(server)?;
@@ -66,10 +63,6 @@ pub async fn login(args: &LoginArgs) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// Forgets the credential for a server.
-///
-/// # Errors
-/// When the file with it cannot be written.
 pub async fn logout(args: &LoginArgs) -> Result<Exit, CommandError> {
     let credentials = credentials::lock().await.map_err(ClientError::from)?;
     match credentials.forget(&args.server.server).map_err(ClientError::from)? {

@@ -28,7 +28,7 @@ pub async fn run(args: &McpArgs) -> Result<Exit, CommandError> {
             running.waiting().await.map_err(|error| failed(error.to_string()))?;
             Ok(Exit::Success)
         }
-        // Some clients only look whether the program starts.
+        // Some clients only check whether the program starts.
         Err(ServerInitializeError::ConnectionClosed(_)) => Ok(Exit::Success),
         Err(error) => Err(failed(error.to_string())),
     }

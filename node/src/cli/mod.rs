@@ -64,17 +64,14 @@ use crate::api::problem::ProblemBody;
 use crate::config::{self, ConfigError};
 use crate::serve::{self, ServeError, ServeOptions};
 
-/// Name of the program where it is found through `PATH`.
 const NAME: &str = "aeterna";
 
-/// How a command ended, as grep does it.
+/// Exit status of a command, following grep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// Done, or something was found.
     Success,
-    /// Nothing was found.
+    /// Nothing was found, or the answer is no.
     Nothing,
-    /// An error.
     Error,
 }
 
@@ -94,44 +91,33 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CommandError {
-    /// The configuration cannot be used.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The server cannot run.
     #[error(transparent)]
     Serve(#[from] ServeError),
-    /// The server did not do what was asked.
     #[error(transparent)]
     Client(#[from] ClientError),
-    /// The server refused a search.
     #[error("{}", problem.detail)]
     Search {
-        /// What the server said.
         problem: Box<ProblemBody>,
-        /// What was searched for.
         query: String,
     },
-    /// An audit log could not be verified.
     #[error("the audit log was not verified: {0}")]
     Unverified(Box<Self>),
-    /// Writing the output failed.
     #[error("cannot write the output: {0}")]
     Output(#[from] io::Error),
-    /// Anything else.
     #[error("{0}")]
     Other(String),
 }
 
-/// Runs the program.
 pub fn main() -> ExitCode {
     let arguments = query_words::separate(std::env::args_os().collect());
     let cli = Cli::parse_from(arguments.unwrap_or_else(|error| error.exit()));
     match run(cli) {
         Ok(exit) => exit.into(),
-        // Whoever read the output has seen enough: `aeterna search … | head`.
+        // The reader has closed the pipe, as in `aeterna search … | head`.
         Err(CommandError::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => {
             Exit::Success.into()
         }
@@ -144,7 +130,7 @@ pub fn main() -> ExitCode {
                 explain_problem(problem, query);
             }
             match error {
-                // An error says that the log is not intact.
+                // Status 2 is reserved for a log that was tampered with.
                 CommandError::Unverified(_) => Exit::Nothing.into(),
                 _ => Exit::Error.into(),
             }
@@ -307,14 +293,14 @@ fn man(dir: Option<&std::path::Path>) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// How this program can be called again from the same shell: by its name where that was found
-/// through `PATH`, else by the path as it was typed.
+/// Returns how to call this program from the same shell: by name if it was found through `PATH`, else by the typed
+/// path.
 pub fn program() -> String {
     let typed = std::env::args().next().unwrap_or_default();
     if typed.contains(std::path::MAIN_SEPARATOR) { shell_quoted(&typed) } else { NAME.to_owned() }
 }
 
-/// A word for a POSIX shell.
+/// Quotes a word for a POSIX shell.
 pub fn shell_quoted(word: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-+=:,@%".contains(&byte);
     if !word.is_empty() && word.bytes().all(plain) {
@@ -324,10 +310,10 @@ pub fn shell_quoted(word: &str) -> String {
     }
 }
 
-/// Queries longer than this are not shown again.
+/// Longer queries are not quoted in error messages.
 const SHOWN_QUERY: usize = 120;
 
-/// Says where in the query a problem is, what may have been meant, and what was left out.
+/// Prints the position of an error in the query, a suggested rewrite, and what was skipped.
 fn explain_problem(problem: &ProblemBody, query: &str) {
     if let Some(span) = problem.position {
         let start = usize::try_from(span.start).unwrap_or(usize::MAX);

@@ -1,5 +1,5 @@
-//! `aeterna healthcheck` and `aeterna stop`: for the server of a data folder on this machine, so that images need no
-//! HTTP client.
+//! `aeterna healthcheck` and `aeterna stop`. They address the local server of a data folder, so that container images
+//! need no HTTP client.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -12,15 +12,10 @@ use crate::api::problem::ProblemBody;
 use crate::config;
 use crate::serve::{SERVER_FILE, ServerFacts};
 
-/// Within this time a server says whether it is ready.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(5);
-/// How much longer than the server itself a stop waits for its end.
+/// How much longer than the server's shutdown timeout `stop` waits.
 const STOP_GRACE: Duration = Duration::from_secs(5);
 
-/// Runs `aeterna healthcheck`.
-///
-/// # Errors
-/// When the configuration cannot be read.
 pub async fn healthcheck(args: &ConfigArgs) -> Result<Exit, CommandError> {
     let (facts, _) = match running(args)? {
         Ok(found) => found,
@@ -45,10 +40,7 @@ fn not_ready(reason: &str) -> Exit {
     Exit::Nothing
 }
 
-/// Runs `aeterna stop`, which ends when the server has no work left.
-///
-/// # Errors
-/// When there is no server, or it refuses.
+/// Stops the server, and returns when it has no work left.
 pub async fn stop(args: &ConfigArgs) -> Result<Exit, CommandError> {
     let (facts, limit) = running(args)?.map_err(CommandError::Other)?;
     let url = format!("{}/internal/shutdown", api(&facts)?);
@@ -58,7 +50,7 @@ pub async fn stop(args: &ConfigArgs) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// The server of the data folder, and how long it may take to stop; the reason where there is none.
+/// Returns the data folder's server and its shutdown timeout. The inner error says why there is no server.
 fn running(args: &ConfigArgs) -> Result<Result<(ServerFacts, Duration), String>, CommandError> {
     let config = config::load(args.config.as_deref(), &args.values())?.config;
     let file = config.data.join(SERVER_FILE);
@@ -73,7 +65,7 @@ fn running(args: &ConfigArgs) -> Result<Result<(ServerFacts, Duration), String>,
     Ok(found.map(|facts| (facts, limit)).ok_or_else(reason))
 }
 
-/// Where this machine reaches a server that listens on all addresses.
+/// Replaces an unspecified listen address with loopback.
 fn from_here(address: &str) -> Result<SocketAddr, CommandError> {
     let mut address: SocketAddr = address.parse().map_err(|_| {
         CommandError::Other(format!("{SERVER_FILE} has {address:?} where an address should be"))

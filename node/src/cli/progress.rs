@@ -1,4 +1,4 @@
-//! Follows the work on a repository: a bar on a terminal, a line for each phase elsewhere.
+//! Shows the progress of a repository's job: a bar on a terminal, one line per phase elsewhere.
 
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -11,19 +11,17 @@ use crate::telemetry::stderr::{above_bars, bars};
 
 const TICK: Duration = Duration::from_millis(120);
 
-/// Where a repository's work stands, as far as one who waits for it cares.
+/// State of a job that a command waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Still going on.
     Working,
-    /// Its text can be searched.
+    /// The repository is searchable.
     Ready,
-    /// It failed, with the reason.
     Failed(String),
 }
 
-/// What the repository's state means for one who waits. `before` is its `updatedAt` when the work
-/// was asked for: until that changes, the state is still that of earlier work.
+/// `before` is the repository's `updatedAt` when the job was requested. Until that changes, the state is still that of
+/// an earlier job.
 pub fn outcome(repository: &Repository, before: Option<&str>) -> Outcome {
     let busy = repository.progress.is_some() || repository.queue_position.is_some();
     let settled = !busy && before != Some(repository.updated_at.as_str());
@@ -43,7 +41,7 @@ pub fn outcome(repository: &Repository, before: Option<&str>) -> Outcome {
     }
 }
 
-/// Shows how far one repository is.
+/// The progress display of one repository.
 #[derive(Debug)]
 pub struct Follower {
     bar: Option<ProgressBar>,
@@ -51,7 +49,6 @@ pub struct Follower {
 }
 
 impl Follower {
-    /// Starts following.
     pub fn new() -> Self {
         let bar = std::io::stderr().is_terminal().then(|| {
             let bar = bars().add(ProgressBar::new_spinner());
@@ -61,7 +58,6 @@ impl Follower {
         Self { bar, last_line: String::new() }
     }
 
-    /// Shows a newer state.
     pub fn update(&mut self, repository: &Repository) {
         let name = printable(repository.name.as_bytes());
         let doing = describe(repository);
@@ -77,7 +73,7 @@ impl Follower {
         }
     }
 
-    /// Ends with a line that stays.
+    /// Replaces the bar with a final line.
     pub fn finish(self, line: &str) {
         if let Some(bar) = &self.bar {
             bar.finish_and_clear();
@@ -86,13 +82,13 @@ impl Follower {
     }
 }
 
-/// What is being done, without numbers: those are the bar's.
+/// Describes the current phase. The bar shows the numbers.
 fn describe(repository: &Repository) -> String {
     match (&repository.progress, repository.queue_position) {
         (Some(progress), _) => progress.phase.as_str().to_owned(),
         (None, Some(0)) => "next in the queue".to_owned(),
         (None, Some(before)) => format!("waiting for {before} others"),
-        // What earlier work left; the new work is about to start.
+        // This state is from an earlier job; the new one is about to start.
         (None, None) if matches!(repository.state.as_str(), "ready" | "error") => {
             "starting".to_owned()
         }
@@ -106,7 +102,7 @@ fn draw(bar: &ProgressBar, name: &str, doing: &str, progress: Option<&Progress>)
         Some(_) => "{spinner} {msg} [{bar:20}] {percent}%",
         None => "{spinner} {msg}",
     };
-    // The templates are constant and valid; the default style would do as well.
+    // The templates are constant and valid, so the fallback is never used.
     let style = ProgressStyle::with_template(template)
         .unwrap_or_else(|_| ProgressStyle::default_spinner())
         .progress_chars("=> ");

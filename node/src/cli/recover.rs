@@ -13,11 +13,6 @@ use crate::api::cluster::{RecoverPlan, RecoverRequest};
 use crate::cluster::recover::{Recovering, Source};
 use crate::config;
 
-/// Runs `aeterna cluster recover`.
-///
-/// # Errors
-/// When the group is not to be made anew, or could not be; see
-/// [`RecoverError`](crate::cluster::recover::RecoverError).
 pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     if !args.lost.is_empty() {
         return by_running_node(args).await;
@@ -54,7 +49,7 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     }
 }
 
-/// Has the server recover the group when it starts again, which it does at once.
+/// Asks the server to restart and to recover the group during its start.
 async fn by_running_node(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let path = ["api", "v1", "cluster", "recover"];
@@ -81,7 +76,7 @@ async fn by_running_node(args: &ClusterRecoverArgs) -> Result<Exit, CommandError
     Ok(Exit::Success)
 }
 
-/// Asks a person.
+/// Asks for confirmation on the terminal.
 fn agreed() -> Result<bool, CommandError> {
     if !io::stdin().is_terminal() {
         return Err(CommandError::Other("no terminal to confirm on; add `--yes`".to_owned()));
@@ -93,7 +88,7 @@ fn agreed() -> Result<bool, CommandError> {
     Ok(matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes"))
 }
 
-/// What will be done, and what may be lost.
+/// Describes the recovery, and what it may lose.
 fn told(recovering: &Recovering) -> String {
     let Recovering { known, map, voters, running, source, .. } = recovering;
     let names = |names: &mut dyn Iterator<Item = &str>| {

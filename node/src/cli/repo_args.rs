@@ -1,10 +1,9 @@
-//! The command that changes a repository: part of the one definition in [`super::args`].
+//! Arguments of `repo set`.
 
 use clap::{ArgGroup, Args};
 
 use crate::api::repos::ChangeRequest;
 
-/// `aeterna repo set`.
 #[derive(Debug, Args)]
 #[command(
     group = ArgGroup::new("change").required(true).multiple(true).args(["name", "branches", "default_branch"]),
@@ -32,7 +31,6 @@ pub struct SetArgs {
 }
 
 impl SetArgs {
-    /// What the API is asked for.
     pub fn request(&self) -> ChangeRequest {
         let has_branches = self.default_branch || !self.branches.is_empty();
         ChangeRequest {

@@ -19,12 +19,11 @@ use crate::api::repos::{
     TransitionList,
 };
 
-/// How often the state of a repository is asked for while waiting.
+/// Polling interval of `--wait`.
 const POLL: Duration = Duration::from_millis(200);
-/// Entries of a list that are asked for at once.
+/// Page size of list requests.
 const PAGE: &str = "1000";
 
-/// Runs one of the commands.
 pub async fn run(args: &RepoArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let commands = Commands { client, json: args.json };
@@ -34,24 +33,21 @@ pub async fn run(args: &RepoArgs) -> Result<Exit, CommandError> {
     }
 }
 
-/// Waits until the work on a repository has ended, and shows how far it is.
-///
-/// # Errors
-/// When the server does not answer.
+/// Shows the progress of a repository's job until it ends.
 pub async fn follow(client: &Client, repository: Repository) -> Result<Exit, CommandError> {
     let commands = Commands { client: client.clone(), json: false };
     commands.wait(repository, None).await
 }
 
-/// A repository to add as the server can find it, which has another working folder: a folder that
-/// exists becomes its absolute path, anything else stays as it is.
+/// Makes the path of an existing folder absolute, because the server has another working directory. Returns anything
+/// else unchanged.
 pub fn absolute(typed: &str) -> String {
     let is_folder = !typed.contains("://") && Path::new(typed).is_dir();
     if is_folder { resolved(typed) } else { named(typed) }
 }
 
-/// A repository that was added, as it was typed. A relative path counts only where it starts with
-/// a dot, since `owner/name` looks like one.
+/// Like [`absolute`], for a repository that exists. A relative path must start with a dot, since `owner/name` looks
+/// like one.
 fn named(typed: &str) -> String {
     let dotted = matches!(typed, "." | "..") || typed.starts_with("./") || typed.starts_with("../");
     if dotted { resolved(typed) } else { typed.to_owned() }
@@ -114,7 +110,7 @@ impl Commands {
     async fn add(&self, request: &AddRequest, wait: bool) -> Result<Exit, CommandError> {
         let bytes = self.client.post_bytes(&["api", "v1", "repos"], request).await?;
         let repository = parse(&bytes)?;
-        // Its error is of an earlier attempt, and its cause may be gone.
+        // The error is from an earlier attempt, and its cause may be gone.
         if wait && repository.state == "error" {
             return self.work(&repository.id, "sync", true).await;
         }
@@ -125,7 +121,7 @@ impl Commands {
         let before = self.get(&named(&change.repository)).await?;
         let request = self.client.request(Method::PATCH, &["api", "v1", "repos", &before.id]);
         let after: Repository = self.client.json(request.json(&change.request())).await?;
-        // Nothing happens to a repository that has the name and the branches already.
+        // No job starts if the name and the branches are unchanged.
         let is_changed = (&before.name, &before.branches) != (&after.name, &after.branches);
         let since = is_changed.then_some(&*before.updated_at);
         self.started(after, since, change.wait).await
@@ -135,7 +131,7 @@ impl Commands {
         let before = self.get(repository).await?;
         let request = self.client.request(Method::POST, &["api", "v1", "repos", &before.id, what]);
         let repository = self.client.json(request).await?;
-        // Nothing happens to a repository that need not be restored.
+        // No job starts if the repository is not archived.
         let before = (what != "restore").then_some(&*before.updated_at);
         self.started(repository, before, wait).await
     }
@@ -191,7 +187,7 @@ impl Commands {
         Ok(Exit::Success)
     }
 
-    /// Prints a repository that something was asked for; who waited has read how it ended.
+    /// Prints the repository, unless `--wait` has already printed the outcome.
     fn shown(&self, repository: &Repository, has_waited: bool) -> Result<(), CommandError> {
         if self.json {
             print_json(repository)?;
@@ -356,7 +352,7 @@ pub fn print_json(value: &impl serde::Serialize) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// The last line of a wait that succeeded.
+/// Returns the final line of a successful `--wait`.
 pub fn ready_line(repository: &Repository) -> String {
     let revisions = repository.revisions.len();
     let plural = if revisions == 1 { "" } else { "s" };
@@ -367,7 +363,7 @@ pub fn ready_line(repository: &Repository) -> String {
     )
 }
 
-/// The state, with how far the work is.
+/// Formats the state with the job's progress.
 fn state_of(repository: &Repository) -> String {
     let percent = repository
         .progress
@@ -397,7 +393,7 @@ fn table(repositories: &[Repository]) -> io::Result<()> {
     print_table(["NAME", "STATE", "FILES", "INDEXED", "URL"], rows)
 }
 
-/// Everything that is known of a repository, one fact a line.
+/// Formats a repository, one field per line.
 fn details(repository: &Repository) -> String {
     let Ok(Value::Object(facts)) = serde_json::to_value(repository) else { return String::new() };
     let order = [
@@ -424,7 +420,7 @@ fn details(repository: &Repository) -> String {
     ];
     let mut text = String::new();
     for key in order {
-        // What only an index has.
+        // An archived repository has no index, which these fields describe.
         if repository.archive.is_some() && ["symbols", "lastChanges"].contains(&key) {
             continue;
         }
@@ -464,7 +460,7 @@ fn details(repository: &Repository) -> String {
     text
 }
 
-/// `queuePosition` as `queue position`.
+/// Turns `queuePosition` into `queue position`.
 fn heading(key: &str) -> String {
     key.chars().fold(String::new(), |mut words, letter| {
         if letter.is_ascii_uppercase() {

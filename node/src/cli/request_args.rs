@@ -1,20 +1,17 @@
-//! The commands of repository requests: part of the one definition in [`super::args`].
+//! Arguments of `request`.
 
 use clap::{Args, Subcommand};
 
 use super::args::ServerArgs;
 
-/// `aeterna request`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   aeterna request create https://example.com/owner/name --reason 'payments calls it'
   aeterna request list --state pending
   aeterna request approve 0190a7f0-0000-7000-8000-000000000000 --wait")]
 pub struct RequestArgs {
-    /// What to do.
     #[command(subcommand)]
     pub command: RequestCommand,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
     /// Print the HTTP API's JSON response.
@@ -22,7 +19,6 @@ pub struct RequestArgs {
     pub json: bool,
 }
 
-/// What `aeterna request` can do.
 #[derive(Debug, Subcommand)]
 pub enum RequestCommand {
     /// Request a repository.
@@ -56,7 +52,6 @@ pub enum RequestCommand {
     },
     /// Approve a request and index the repository.
     Approve {
-        /// Decision.
         #[command(flatten)]
         decision: DecisionArgs,
         /// Wait until the repository is searchable.
@@ -69,12 +64,11 @@ pub enum RequestCommand {
     Cancel(DecisionArgs),
 }
 
-/// A decision on a request.
 #[derive(Debug, Args)]
 pub struct DecisionArgs {
     /// Id of the request.
     pub id: String,
-    /// Why.
+    /// Reason for the decision.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     pub comment: String,
 }

@@ -13,15 +13,11 @@ use super::terminal::{aligned, print_headed_table, printable};
 use super::{CommandError, Exit};
 use crate::api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
 
-/// How often an approved request is looked at until its repository is added.
+/// Polling interval of `--wait`.
 const POLL: Duration = Duration::from_millis(500);
-/// Entries of a list that are asked for at once.
+/// Page size of list requests.
 const PAGE: &str = "1000";
 
-/// Runs one of the commands.
-///
-/// # Errors
-/// When the server does not answer or refuses, or the output cannot be written.
 pub async fn run(args: &RequestArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let request = match &args.command {
@@ -109,7 +105,7 @@ async fn wait_for(
     }
     let exit = match request.repository.take() {
         Some(repository) => follow(client, repository).await?,
-        // It was removed since, or the policies hide it from whoever approved it.
+        // The repository was removed since, or the policies hide it from the approver.
         None => Exit::Success,
     };
     print(&get(client, &["requests", &id], &[]).await?, json)?;
@@ -124,7 +120,7 @@ fn print(request: &RepositoryRequest, json: bool) -> Result<(), CommandError> {
     Ok(writeln!(io::stdout(), "{url}  {}  {}", state_of(request), request.id)?)
 }
 
-/// The state, with whose decision it was.
+/// Formats the state with the name of the person who decided.
 fn state_of(request: &RepositoryRequest) -> String {
     match &request.decided_by {
         Some(by) => format!("{} by {}", request.state, printable(by.as_bytes())),
@@ -145,7 +141,7 @@ fn print_requests(requests: &[RepositoryRequest]) -> io::Result<()> {
     print_headed_table(["ID", "STATE", "REQUESTED BY", "URL", "REASON"], rows.collect())
 }
 
-/// Everything that is known of a request, one fact a line.
+/// Formats a request, one field per line.
 fn details(request: &RepositoryRequest) -> String {
     let repository = request.repository.as_ref();
     let added = repository.map(|repository| format!("{} ({})", repository.name, repository.state));

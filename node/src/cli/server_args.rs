@@ -1,14 +1,13 @@
-//! `--server`: part of the one definition in [`super::args`].
+//! The flag `--server`.
 
 use clap::error::ErrorKind;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
 use super::client_config;
 
-/// The server that a client command uses.
 #[derive(Clone, Debug)]
 pub struct ServerArgs {
-    /// Its URL: of the flag, the environment, the file `client.toml`, or the default.
+    /// URL from the flag, the environment, `client.toml` or the default, in this order.
     pub server: String,
 }
 
@@ -19,7 +18,7 @@ struct GivenServer {
     server: Option<String>,
 }
 
-// By hand, as the file is read only when nothing else names a server, and may have errors.
+// Not derived: `client.toml` is read only if nothing else names a server, and reading it can fail.
 impl FromArgMatches for ServerArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let given = GivenServer::from_arg_matches(matches)?.server;

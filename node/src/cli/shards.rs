@@ -15,15 +15,10 @@ use crate::api::cluster::{NodeList, Rebalance, Shard, ShardList};
 
 const CLUSTER: [&str; 3] = ["api", "v1", "cluster"];
 
-/// A path below `/api/v1/cluster`.
 fn path<'a>(rest: &[&'a str]) -> Vec<&'a str> {
     CLUSTER.iter().chain(rest).copied().collect()
 }
 
-/// Runs `aeterna code-search shard`.
-///
-/// # Errors
-/// When the server does not answer or refuses, or the output cannot be written.
 pub async fn shard(args: &ShardArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let number = |shard: &u32| shard.to_string();
@@ -53,10 +48,6 @@ pub async fn shard(args: &ShardArgs) -> Result<Exit, CommandError> {
     }
 }
 
-/// Runs `aeterna code-search node`.
-///
-/// # Errors
-/// When the server does not answer or refuses, or the output cannot be written.
 pub async fn node(args: &NodeArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     match &args.command {
@@ -90,7 +81,7 @@ async fn post<T: serde::de::DeserializeOwned>(
     Ok(client.json(client.request(Method::POST, &path(rest)).json(&body)).await?)
 }
 
-/// Prints an answer as JSON or for a person.
+/// Prints a response as JSON or as text.
 fn show<T: serde::Serialize>(
     as_json: bool,
     answer: &T,

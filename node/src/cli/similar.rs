@@ -1,4 +1,4 @@
-//! The repository that was most likely meant where there is none of a name.
+//! Suggests a similar name for a repository that does not exist.
 
 use reqwest::Method;
 
@@ -8,10 +8,10 @@ use crate::api::repos::RepositoryList;
 use crate::http::advice::nearest_repository;
 
 const NOT_FOUND: &str = "repository-not-found";
-/// Names that the server is asked for.
+/// Maximum number of names requested from the server.
 const MOST: &str = "1000";
 
-/// Names a similar repository in the error of a missing one. The server lists those alone that the caller may find.
+/// Adds a suggestion to a not-found error. The server lists only repositories that the caller may find.
 pub async fn with_similar(client: &Client, typed: &str, error: CommandError) -> CommandError {
     match &error {
         CommandError::Client(ClientError::Problem(problem)) if problem.code == NOT_FOUND => {}

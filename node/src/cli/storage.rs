@@ -13,10 +13,10 @@ use super::terminal::printable;
 use super::{CommandError, Exit};
 use crate::{cluster, config};
 
-/// How often a line tells how far it is, where there is no terminal.
+/// Interval of progress lines if there is no terminal.
 const LINE_EVERY: Duration = Duration::from_secs(10);
 
-/// What `--json` prints.
+/// The output of `--json`.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Report<'a> {
@@ -26,10 +26,6 @@ struct Report<'a> {
     audit: &'a Audit,
 }
 
-/// Runs `aeterna code-search storage`.
-///
-/// # Errors
-/// When the configuration names no cold storage of a cluster, or it fails.
 pub async fn run(args: &StorageArgs) -> Result<Exit, CommandError> {
     let StorageCommand::Verify(args) = &args.command;
     let cold = open(&args.config)?;
@@ -56,9 +52,6 @@ pub async fn run(args: &StorageArgs) -> Result<Exit, CommandError> {
 }
 
 /// Opens the cold storage that a node's configuration names.
-///
-/// # Errors
-/// When it names none that can be opened.
 pub(super) fn open(args: &ConfigArgs) -> Result<ColdStorage, CommandError> {
     let loaded = config::load(args.config.as_deref(), &args.values())?;
     for warning in &loaded.warnings {
@@ -66,7 +59,7 @@ pub(super) fn open(args: &ConfigArgs) -> Result<ColdStorage, CommandError> {
     }
     let failed = |error: &dyn std::fmt::Display| CommandError::Other(error.to_string());
     let place = cluster::cold_config(&loaded.config).map_err(|error| failed(&error))?;
-    // Opening it would make it.
+    // Opening a missing folder would create it.
     if let ColdStorageConfig::Local { folder } = &place
         && !folder.is_dir()
     {
@@ -79,7 +72,7 @@ pub(super) fn open(args: &ConfigArgs) -> Result<ColdStorage, CommandError> {
     ColdStorage::open_with(place, loaded.config.cold_limits()).map_err(|error| failed(&error))
 }
 
-/// Shows how far the audit is: a bar on a terminal, now and then a line elsewhere.
+/// Shows the progress of the verification: a bar on a terminal, an occasional line elsewhere.
 struct Shown {
     bar: Option<ProgressBar>,
     line: Mutex<Instant>,

@@ -6,7 +6,6 @@ use anstyle::Style;
 
 use super::args::ColorChoice;
 
-/// Whether standard output gets colours.
 pub fn use_colors(choice: ColorChoice) -> bool {
     match choice {
         ColorChoice::Always => true,
@@ -19,12 +18,10 @@ pub fn use_colors(choice: ColorChoice) -> bool {
     }
 }
 
-/// Prints a list as [`table`] has it.
 pub fn print_table<const N: usize>(heading: [&str; N], rows: Vec<[String; N]>) -> io::Result<()> {
     io::stdout().write_all(table(heading, rows).as_bytes())
 }
 
-/// Prints a list as [`headed_table`] has it.
 pub fn print_headed_table<const N: usize>(
     heading: [&str; N],
     rows: Vec<[String; N]>,
@@ -32,7 +29,7 @@ pub fn print_headed_table<const N: usize>(
     io::stdout().write_all(headed_table(heading, rows).as_bytes())
 }
 
-/// As [`table`], but with the heading everywhere: scripts skip the first line of these lists.
+/// Like [`table`], but always with the heading, because scripts skip the first line of these lists.
 pub fn headed_table<const N: usize>(heading: [&str; N], rows: Vec<[String; N]>) -> String {
     if io::stdout().is_terminal() {
         return columns(heading, rows);
@@ -40,7 +37,7 @@ pub fn headed_table<const N: usize>(heading: [&str; N], rows: Vec<[String; N]>) 
     format!("{}\n{}", heading.join("\t"), table_for(false, heading, rows))
 }
 
-/// A list for standard output: columns with a heading on a terminal, tabs and no heading elsewhere.
+/// Formats a list: aligned columns with a heading on a terminal, tab-separated rows without one elsewhere.
 pub fn table<const N: usize>(heading: [&str; N], rows: Vec<[String; N]>) -> String {
     table_for(io::stdout().is_terminal(), heading, rows)
 }
@@ -50,7 +47,7 @@ fn table_for<const N: usize>(
     heading: [&str; N],
     rows: Vec<[String; N]>,
 ) -> String {
-    // A tab in a cell would begin another one.
+    // A tab would split the cell.
     let rows = rows.into_iter().map(|row| row.map(|cell| cell.replace('\t', "\\x09")));
     if is_terminal {
         return columns(heading, rows.collect());
@@ -58,12 +55,11 @@ fn table_for<const N: usize>(
     rows.map(|row| row.join("\t") + "\n").collect()
 }
 
-/// Columns with a heading.
 pub fn columns<const N: usize>(heading: [&str; N], rows: Vec<[String; N]>) -> String {
     aligned(&[heading.map(str::to_owned)].into_iter().chain(rows).collect::<Vec<_>>())
 }
 
-/// Rows with columns of one width each, but for the last one; a line for each row.
+/// Pads all columns but the last to equal widths.
 pub fn aligned<const N: usize>(rows: &[[String; N]]) -> String {
     let width =
         |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
@@ -77,7 +73,6 @@ pub fn aligned<const N: usize>(rows: &[[String; N]]) -> String {
     })
 }
 
-/// `text` in `style`, or plain.
 pub fn paint(out: &mut impl Write, style: Style, colors: bool, text: &[u8]) -> io::Result<()> {
     if colors {
         write!(out, "{style}")?;
@@ -88,10 +83,9 @@ pub fn paint(out: &mut impl Write, style: Style, colors: bool, text: &[u8]) -> i
     }
 }
 
-/// Bytes as a terminal can show them. Content and paths come from anyone's repository: an escape
-/// sequence in them could rewrite the screen, the title or the clipboard, and a bidirectional
-/// control could make code read as other code. Those are shown as `\x1b` and `\u{202e}`; bytes that
-/// are not UTF-8 as `\xff`.
+/// Escapes bytes for a terminal. Content and paths come from untrusted repositories: an escape sequence could rewrite
+/// the screen, the title or the clipboard, and a bidirectional control could disguise code. Those are shown as `\x1b`
+/// and `\u{202e}`, and invalid UTF-8 as `\xff`.
 pub fn printable(bytes: &[u8]) -> String {
     let mut shown = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
@@ -121,7 +115,7 @@ fn push_printable(shown: &mut String, character: char) {
     }
 }
 
-/// A path for one line of plain output: only what would break the line is escaped.
+/// Escapes only the bytes of a path that would break a line of plain output.
 pub fn one_line(bytes: &[u8]) -> Vec<u8> {
     let mut line = Vec::with_capacity(bytes.len());
     for byte in bytes {

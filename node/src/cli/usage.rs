@@ -9,7 +9,6 @@ use super::usage_args::{UsageArgs, UsageBy};
 use super::{CommandError, Exit};
 use crate::api::usage::{DayUsage, RepositoryUsage, Usage};
 
-/// Shows how often repositories were searched and read.
 pub async fn run(args: &UsageArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let request = client.request(Method::GET, &["api", "v1", "usage"]);

@@ -1,10 +1,9 @@
-//! The command of usage, and how archived repositories are named: part of the one definition in [`super::args`].
+//! Arguments of `usage`, and those that name one repository.
 
 use clap::Args;
 
 use super::args::ServerArgs;
 
-/// `aeterna usage`.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   aeterna usage
@@ -17,10 +16,9 @@ pub struct UsageArgs {
     /// List repositories or days. Default: repositories, or days with `--repository`.
     #[arg(long, value_name = "WHAT")]
     pub by: Option<UsageBy>,
-    /// Only of this repository: its name, id or URL.
+    /// Show only this repository: its name, id or URL.
     #[arg(long, value_name = "REPOSITORY")]
     pub repository: Option<String>,
-    /// Server.
     #[command(flatten)]
     pub server: ServerArgs,
     /// Print the HTTP API's JSON response.
@@ -28,7 +26,6 @@ pub struct UsageArgs {
     pub json: bool,
 }
 
-/// What usage is listed by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum UsageBy {
     /// A line for each repository, the most searched first.
@@ -37,7 +34,6 @@ pub enum UsageBy {
     Day,
 }
 
-/// One repository.
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
 pub struct NamedArgs {
@@ -49,7 +45,6 @@ pub struct NamedArgs {
 }
 
 impl NamedArgs {
-    /// As it was typed.
     pub fn typed(&self) -> &str {
         self.repository.as_deref().or(self.id.as_deref()).unwrap_or_default()
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Cluster;
 
-/// Backups are made daily, so this is often enough.
+/// Backups are daily, so this interval is short enough.
 const LOOK_EVERY: Duration = Duration::from_secs(300);
 
 impl Cluster {

@@ -36,7 +36,6 @@ impl Cluster {
     }
 }
 
-/// Returns the term and the leader.
 fn leader_of(status: &Status) -> Option<(u64, RaftId)> {
     status.leader.map(|leader| (status.term, leader))
 }

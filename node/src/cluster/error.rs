@@ -33,7 +33,6 @@ pub enum OperationError {
 }
 
 impl OperationError {
-    /// Returns the error code of the API.
     pub fn code(&self) -> &'static str {
         match self {
             Self::NoSuchShard { .. } => "no-such-shard",

@@ -12,7 +12,6 @@ use aeterna_repo::{DiskSpace, HeldShard, ShardState};
 
 use super::Cluster;
 
-/// Interval of updates.
 pub const TELL_EVERY: Duration = Duration::from_millis(500);
 
 /// Returns the space on a folder's disk; zeros if the system does not report it.

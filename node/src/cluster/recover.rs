@@ -86,7 +86,6 @@ impl From<aeterna_repo::cold_storage::ColdError> for RecoverError {
 pub enum Source {
     /// The log of the old group on this disk.
     Disk,
-    /// A running node.
     Node(NodeName),
     /// No map was found: shards have no owner until nodes take them.
     Nothing,
@@ -411,7 +410,6 @@ pub enum RecoverRefusal {
 }
 
 impl RecoverRefusal {
-    /// Returns the error code of the API.
     pub fn code(&self) -> &'static str {
         match self {
             Self::Leads(_) | Self::Majority { .. } => "nothing-to-recover",

@@ -27,7 +27,6 @@ struct View {
     map: std::sync::Arc<ShardMap>,
     peers: std::sync::Arc<BTreeMap<NodeName, Peer>>,
     voters: BTreeSet<String>,
-    /// This node.
     me: NodeName,
     /// Number of nodes that should hold each shard, the owner included.
     copies: usize,
@@ -88,7 +87,6 @@ impl Cluster {
             .ok_or(OperationError::NoSuchShard { shard: number, shards })
     }
 
-    /// Returns the leader, as far as this node knows.
     pub(super) fn leader_name(&self) -> Option<String> {
         self.raft().leader
     }

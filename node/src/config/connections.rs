@@ -1,17 +1,15 @@
-//! `[[connections]]`: forges that are connected when the server starts.
+//! `[[connections]]`: forges that are connected at the start.
 
 use serde::{Deserialize, Serialize};
 
 use super::values::{Bounds, Setting};
 use crate::api::connections::{ConnectRequest, FilterChange, Permissions};
 
-/// A forge to connect. Its fields are those of the API, in the spelling of this file.
+/// A forge to connect. The fields are those of the API, in snake case.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ConfiguredConnection {
-    /// The forge, or one of its organisations, groups or users.
     pub url: String,
-    /// Tenant that its repositories belong to.
     #[serde(default = "default_tenant", skip_serializing_if = "is_default_tenant")]
     pub tenant: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -30,7 +28,7 @@ pub struct ConfiguredConnection {
     issues: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     max_megabytes: Option<u64>,
-    /// When missing, those of a connection that exists already stay: nothing is shown to more people unasked.
+    /// If missing, an existing connection keeps its setting, so that access never widens by omission.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     permissions: Option<Permissions>,
 }
@@ -44,7 +42,7 @@ fn is_default_tenant(tenant: &str) -> bool {
 }
 
 impl ConfiguredConnection {
-    /// The request that connects it. Its filter states everything.
+    /// Returns the equivalent API request. Its filter sets every field.
     pub fn request(&self) -> ConnectRequest {
         let Self { url, kind, include, exclude, topics, .. } = self.clone();
         let Self { no_forks, no_archived, issues, max_megabytes, permissions, .. } = *self;
@@ -62,7 +60,6 @@ impl ConfiguredConnection {
     }
 }
 
-/// The connections of the configuration.
 #[derive(Clone, Debug, Default)]
 pub struct Connections(pub Vec<ConfiguredConnection>);
 

@@ -1,4 +1,4 @@
-//! Reading the TOML file into dotted names, with the line of each.
+//! Flattens the TOML file into dotted keys, each with its line number.
 
 use std::path::Path;
 
@@ -7,23 +7,20 @@ use toml::de::{DeTable, DeValue};
 
 use super::ConfigError;
 
-/// A configuration file larger than this is a mistake.
 const MAX_BYTES: u64 = 1 << 20;
 
 /// One `key = value` of the file.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// The name, with its tables before dots.
+    /// The full dotted key.
     pub key: String,
-    /// The value as text.
     pub value: String,
-    /// Whether it was written without quotes.
+    /// Whether the value was written without quotes.
     pub bare: bool,
-    /// 1-based line.
+    /// Line, from 1.
     pub line: usize,
 }
 
-/// Reads a file.
 pub fn read(path: &Path) -> Result<Vec<Entry>, ConfigError> {
     let failed = |source| ConfigError::Read { path: path.to_owned(), source };
     let size = std::fs::metadata(path).map_err(failed)?.len();
@@ -37,7 +34,7 @@ pub fn read(path: &Path) -> Result<Vec<Entry>, ConfigError> {
 
 fn entries(text: &str) -> Result<Vec<Entry>, String> {
     let table = DeTable::parse(text).map_err(|error| {
-        // The parser's own rendering quotes the line, which may hold a password.
+        // The parser's own message quotes the line, which may contain a password.
         let line = error.span().map_or(1, |span| line_of(text, span.start));
         format!("line {line}: {}", error.message())
     })?;
@@ -80,11 +77,11 @@ fn entry(key: String, value: &Spanned<DeValue>, line: usize) -> Result<Entry, St
     Ok(Entry { key, value, bare, line })
 }
 
-/// A value in one line, as TOML.
+/// Formats a value as TOML on one line.
 fn inline(value: &DeValue) -> String {
     let joined = |all: Vec<String>| all.join(", ");
     match value {
-        // JSON's escapes are among those of TOML.
+        // Every JSON escape is valid in TOML.
         DeValue::String(text) => serde_json::Value::from(text.as_ref()).to_string(),
         DeValue::Integer(number) => number.to_string(),
         DeValue::Float(number) => number.to_string(),

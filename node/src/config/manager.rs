@@ -1,4 +1,4 @@
-//! The configuration as the manager of repositories takes it.
+//! Converts the settings into the configuration of the repository manager.
 
 use std::num::NonZeroU64;
 use std::path::PathBuf;
@@ -12,7 +12,6 @@ use uuid::Uuid;
 use super::Config;
 
 impl Config {
-    /// What the manager of repositories is opened with.
     pub fn manager(&self) -> ManagerConfig {
         let mut config = ManagerConfig::new(&self.data);
         config.base_path = self.base_path.clone();
@@ -42,7 +41,6 @@ impl Config {
         config
     }
 
-    /// The catalog's database.
     pub fn database(&self) -> DatabaseUrl {
         let with_password = |url: &super::values::DatabaseUrl| {
             let url = DatabaseUrl::new(url.reveal());
@@ -55,12 +53,10 @@ impl Config {
         with_password(&self.database_url).with_replicas(replicas)
     }
 
-    /// When repositories that nobody uses are archived.
     pub fn idle_days(&self) -> IdleDays {
         IdleDays { usual: narrow(self.archive_idle_days), tenants: self.archive_tenants.0.clone() }
     }
 
-    /// What a node of this cluster needs to hold shards.
     pub fn cluster_shards(&self, id: Uuid, shards: u32, cold: Arc<ColdStorage>) -> ClusterShards {
         ClusterShards {
             part_bytes: self.part_bytes,
@@ -69,7 +65,6 @@ impl Config {
         }
     }
 
-    /// How much is asked of cold storage at a time.
     pub fn cold_limits(&self) -> ColdLimits {
         let rate = |kib: u64| NonZeroU64::new(kib.saturating_mul(1024));
         ColdLimits {

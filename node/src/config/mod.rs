@@ -22,7 +22,6 @@ pub use settings::{Config, KEYS, Key, folder};
 pub use show::{show_json, show_text};
 pub use values::{ColdProvider, ListenAddress, LogFormat};
 
-/// The environment variable that names the configuration file.
 pub const CONFIG_VARIABLE: &str = "AETERNA_CONFIG";
 /// `AETERNA_…` variables that are read elsewhere: by client commands and by the tests.
 const OTHER_VARIABLES: &[&str] = &[
@@ -37,13 +36,10 @@ const OTHER_VARIABLES: &[&str] = &[
 /// Where a value came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// Built in.
     Default,
-    /// A configuration file.
     File(PathBuf),
-    /// An environment variable.
     Environment(&'static str),
-    /// A flag, as it is written.
+    /// The flag as it was typed.
     Flag(String),
 }
 
@@ -58,73 +54,55 @@ impl fmt::Display for Source {
     }
 }
 
-/// A value given by a flag.
 #[derive(Clone, Debug)]
 pub struct FlagValue {
-    /// The flag as it is written, such as `--listen`.
+    /// The flag as it was typed, such as `--listen`.
     pub flag: String,
-    /// Name of the setting.
     pub key: String,
-    /// The value.
     pub value: String,
 }
 
-/// A configuration that cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
-    /// The file cannot be read.
     #[error("cannot read the configuration file {path}: {source}")]
     Read {
-        /// The file.
         path: PathBuf,
-        /// The system's reason.
         source: std::io::Error,
     },
-    /// The file is not TOML.
     #[error("{path} is not valid TOML: {message}")]
     Syntax {
-        /// The file.
         path: PathBuf,
-        /// What the parser says, with the line.
         message: String,
     },
-    /// A name that no setting has.
     #[error("{place}: unknown setting `{key}`{suggestion}")]
     UnknownKey {
         /// File and line, or flag.
         place: String,
-        /// The name.
         key: String,
-        /// The nearest names, or empty.
+        /// Similar keys, or empty.
         suggestion: String,
     },
-    /// A value that its setting cannot have. The value itself is not repeated: it may be a secret.
+    /// The message omits the value, which may be a secret.
     #[error("{place}: bad value for `{key}`: {expected}")]
     BadValue {
         /// File and line, environment variable, or flag.
         place: String,
-        /// Name of the setting.
         key: String,
-        /// What was expected.
         expected: String,
     },
 }
 
-/// The effective configuration and where each value came from.
+/// The effective configuration, with the source of each value.
 #[derive(Debug)]
 pub struct Loaded {
-    /// The values.
     pub config: Config,
-    /// Sources of those that are not defaults, by name.
+    /// Sources of the values that are not defaults, by key.
     pub sources: BTreeMap<&'static str, Source>,
-    /// Environment variables that look like settings and are none, each with advice.
+    /// Warnings about environment variables that look like settings but are none.
     pub warnings: Vec<String>,
 }
 
-/// Loads the configuration of this process: `file` is what `--config` says.
-///
-/// # Errors
-/// An unreadable file, an unknown key or a bad value, each named.
+/// Loads the configuration of this process. `file` is the value of `--config`.
 pub fn load(file: Option<&Path>, flags: &[FlagValue]) -> Result<Loaded, ConfigError> {
     let environment: Vec<(OsString, OsString)> = std::env::vars_os().collect();
     let variable = std::env::var_os(CONFIG_VARIABLE).map(PathBuf::from);
@@ -173,21 +151,20 @@ fn load_from(
     Ok(loaded)
 }
 
-/// Whoever sets the first alone wants all repositories asked for as often.
+/// If only the first interval is set, it applies to quiet repositories too.
 const SYNC_INTERVAL: &str = "indexing.sync_interval_seconds";
 const QUIET_INTERVAL: &str = "indexing.quiet_sync_interval_seconds";
-/// Permissions from a forge outlast some intervals in which it does not answer.
+/// By default, a forge's permissions stay valid for several intervals in which it does not answer.
 const FORGE_INTERVAL: &str = "forges.interval_seconds";
 const FORGE_PERMISSIONS: &str = "forges.permissions_seconds";
 const INTERVALS_OF_PERMISSIONS: u64 = 6;
-/// Its default depends on where archives are.
+/// Its default depends on the provider of cold storage.
 const IDLE_DAYS: &str = "archive.idle_days";
 /// Settings whose defaults depend on who can reach the server.
 const LOCAL_PATHS: &str = "git.allow_local_paths";
 const PRIVATE_ADDRESSES: &str = "git.allow_private_addresses";
 
 impl Loaded {
-    /// Where the value of a setting came from.
     pub fn source(&self, key: &str) -> &Source {
         self.sources.get(key).unwrap_or(&Source::Default)
     }
@@ -217,7 +194,7 @@ impl Loaded {
                 .to_str()
                 .ok_or_else(|| bad_value(&place, key, "expected UTF-8 text".to_owned()))?;
             match self.set(key, text, &place, Source::Environment(key.env)) {
-                // Programs of all kinds read these variables: what one cannot use must not stop it.
+                // Other programs read these variables too, so a value that this one cannot use must not stop it.
                 Err(error) if key.env.starts_with("OTEL_") => {
                     self.warnings.push(format!("{error}; it is ignored"));
                 }
@@ -245,8 +222,8 @@ impl Loaded {
         Ok(())
     }
 
-    /// What is not said otherwise listens at the address that other nodes are told. Where that is one of IPv6, all
-    /// addresses are those of both versions.
+    /// Makes listeners without an explicit address use the advertised one. If that is IPv6, a listener on all addresses
+    /// accepts both IP versions.
     fn listen_where_others_look(&mut self) {
         let Some(address) = self.config.pod_ip.0 else { return };
         let Config { listen, operations_listen, cluster_listen, cluster_gossip, .. } =
@@ -267,7 +244,7 @@ impl Loaded {
         }
     }
 
-    /// Settings that bound each other.
+    /// Checks settings that limit each other.
     fn check_pairs(&self) -> Result<(), ConfigError> {
         let config = &self.config;
         for (low, low_value, high, high_value) in [
@@ -315,8 +292,8 @@ fn bad_value(place: &str, key: &Key, expected: String) -> ConfigError {
     ConfigError::BadValue { place: place.to_owned(), key: key.name.to_owned(), expected }
 }
 
-/// Unknown `AETERNA_…` variables are a warning and no error: Kubernetes sets such names by itself
-/// for a service called `aeterna` (`AETERNA_SERVICE_HOST`, `AETERNA_PORT_8080_TCP`).
+/// Unknown `AETERNA_…` variables only cause a warning: Kubernetes sets such names for a service called `aeterna`
+/// (`AETERNA_SERVICE_HOST`, `AETERNA_PORT_8080_TCP`).
 fn unknown_variables(all: &[(OsString, OsString)]) -> Vec<String> {
     let known = || KEYS.iter().map(|key| key.env);
     let mut names: Vec<&str> = all

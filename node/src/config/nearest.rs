@@ -1,11 +1,11 @@
-//! "Did you mean": the known names nearest to one that is not known.
+//! Suggests known names for a mistyped one.
 
-/// A name further away than this is no help.
+/// Minimum similarity of a suggestion, from 0 to 1.
 const SIMILAR: f64 = 0.7;
-/// At most so many names are offered.
+/// Maximum number of suggestions.
 const OFFERED: usize = 3;
 
-/// The nearest of `known` to `name`, best first.
+/// Returns the names in `known` that are most similar to `name`, best first.
 pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
     let last = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
     let mut scored: Vec<(f64, &str)> = known
@@ -21,7 +21,7 @@ pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Vec<
     scored.into_iter().take(OFFERED).map(|(_, candidate)| candidate).collect()
 }
 
-/// `; did you mean a, b?`, or nothing where no name is near.
+/// Returns `; did you mean a, b?`, or an empty string if no name is similar.
 pub fn suggestion<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     match nearest(name, known).as_slice() {
         [] => String::new(),

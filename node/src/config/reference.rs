@@ -27,7 +27,7 @@ page_size = 100
 ```
 ";
 
-/// Headings, and the tables of the settings below each.
+/// Each heading, with the TOML tables whose settings are listed below it.
 const SECTIONS: &[(&str, &[&str])] = &[
     ("Node", &[""]),
     ("Search", &["search"]),
@@ -42,11 +42,10 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ("Cold storage", &["cold_storage", "archive"]),
 ];
 
-/// Defaults that depend on the user or on other settings; the description has them.
+/// Settings whose default depends on the user or on other settings. Their descriptions state it.
 const DERIVED: &[&str] =
     &["data", "base_path", "database_url", "cold_storage.path", "archive.idle_days"];
 
-/// Every setting, as Markdown.
 pub fn reference() -> String {
     let defaults = Config::default();
     let mut page = INTRODUCTION.to_owned();
@@ -71,7 +70,7 @@ pub fn reference() -> String {
     page
 }
 
-/// The table of the configuration file that a setting is in; empty for the top.
+/// Returns the TOML table of a setting; empty for a top-level one.
 fn table(key: &Key) -> &'static str {
     match key.name {
         "connections" => "forges",

@@ -1,5 +1,4 @@
-//! Every setting, defined once: its field, its name in the file, its environment variable, its
-//! bounds, its default and what it means.
+//! Every setting, defined once: its field, key, environment variable, bounds, default and description.
 
 use std::path::PathBuf;
 
@@ -12,27 +11,23 @@ use super::values::{
     TenantDays,
 };
 
-/// What the loader and `config show` know of one setting.
+/// Metadata of one setting, for the loader and `config show`.
 pub struct Key {
-    /// Name in the file, with its table before a dot.
+    /// The dotted key in the file.
     pub name: &'static str,
-    /// Environment variable.
     pub env: &'static str,
-    /// What it means.
     pub doc: &'static str,
-    /// Whether the file writes it without quotes.
+    /// Whether the value is written without quotes in the file.
     pub bare: bool,
-    /// Smallest and largest value of a number.
     pub bounds: Bounds,
-    /// Reads a value into the configuration.
+    /// Parses a value and stores it in the configuration.
     pub set: fn(&mut Config, &str) -> Result<(), String>,
-    /// The value as text, secrets masked.
+    /// Formats the value, with secrets masked.
     pub show: fn(&Config) -> String,
 }
 
 macro_rules! settings {
     ($($(#[doc = $doc:literal])+ $field:ident: $type:ty = $default:expr, $name:literal, $env:literal, $bounds:expr;)+) => {
-        /// The configuration of a node.
         #[derive(Clone, Debug)]
         pub struct Config {
             $($(#[doc = $doc])+ pub $field: $type,)+
@@ -393,7 +388,7 @@ impl Setting for Option<ListenAddress> {
 }
 
 impl Config {
-    /// Whether there is a way to sign in, and so a need to.
+    /// Returns whether a sign-in method is configured, which turns access control on.
     pub fn has_access_control(&self) -> bool {
         self.administrator_token_file.0.is_some() || self.openid_issuer.0.is_some()
     }
@@ -412,12 +407,12 @@ impl Config {
     }
 }
 
-/// `$XDG_DATA_HOME/aeterna`, as the XDG base directory specification has it.
+/// Returns `$XDG_DATA_HOME/aeterna`, following the XDG base directory specification.
 fn default_data() -> PathBuf {
     home_folder("XDG_DATA_HOME", ".local/share").join("aeterna")
 }
 
-/// Folder where users keep configuration files.
+/// Returns the user's configuration folder.
 pub fn folder() -> PathBuf {
     home_folder("XDG_CONFIG_HOME", ".config").join("aeterna")
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{KEYS, Loaded};
 
-/// The effective values as a table for a person, with the source of each.
+/// Formats the effective values as TOML, with the source of each in a comment.
 pub fn show_text(loaded: &Loaded) -> String {
     let rows: Vec<(String, String)> = KEYS
         .iter()
@@ -25,13 +25,13 @@ pub fn show_text(loaded: &Loaded) -> String {
     })
 }
 
-/// The same for programs: an object by name, each with value, source and meaning.
+/// Returns an object with the value, source and description of each setting.
 pub fn show_json(loaded: &Loaded) -> Value {
     let settings: serde_json::Map<String, Value> = KEYS
         .iter()
         .map(|key| {
             let shown = (key.show)(&loaded.config);
-            // A number or a boolean is JSON as it stands.
+            // Numbers and booleans are valid JSON already.
             let bare = key.bare.then(|| shown.parse::<Value>().ok()).flatten();
             let value = bare.unwrap_or(Value::from(shown));
             let source = loaded.source(key.name).to_string();

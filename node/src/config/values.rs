@@ -1,4 +1,4 @@
-//! How single settings are read from text and shown.
+//! The types of settings: how each is parsed and printed.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,15 +11,14 @@ use url::Url;
 /// Inclusive bounds of a number.
 pub type Bounds = Option<(u64, u64)>;
 
-/// A value that a setting can have.
 pub trait Setting: Sized {
-    /// Whether the file writes it without quotes.
+    /// Whether the value is written without quotes in the file.
     const BARE: bool = false;
 
-    /// Reads it; the error says what was expected.
+    /// The error describes what was expected.
     fn parse(text: &str, bounds: Bounds) -> Result<Self, String>;
 
-    /// The value as text that [`Setting::parse`] would read, with secrets masked.
+    /// Formats the value so that [`Setting::parse`] reads it, with secrets masked.
     fn show(&self) -> String;
 }
 
@@ -79,15 +78,12 @@ impl Setting for bool {
     }
 }
 
-/// Where the server listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ListenAddress(pub SocketAddr);
 
 impl ListenAddress {
-    /// The port that clients try when nothing else is said.
     pub const DEFAULT_PORT: u16 = 8080;
 
-    /// A port of this machine alone.
     pub fn loopback(port: u16) -> Self {
         Self(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port))
     }
@@ -116,17 +112,16 @@ impl Setting for ListenAddress {
     }
 }
 
-/// Address of a database; the password in it is never shown.
+/// URL of a database. Its password is masked in all output.
 #[derive(Clone, PartialEq, Eq)]
 pub struct DatabaseUrl(String);
 
 impl DatabaseUrl {
-    /// The whole URL, password included: only for opening the database.
+    /// Returns the URL with its password. Use it only to connect.
     pub fn reveal(&self) -> &str {
         &self.0
     }
 
-    /// SQLite in this file.
     pub fn sqlite(file: &Path) -> Self {
         Self(format!("sqlite://{}", file.display()))
     }
@@ -153,15 +148,13 @@ impl Setting for DatabaseUrl {
     }
 }
 
-/// Replicas of a database; passwords in their URLs are never shown.
+/// URLs of a database's replicas. Passwords are masked in all output.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DatabaseUrls(Vec<DatabaseUrl>);
 
-/// Replicas of a database at most.
 const MAX_DATABASE_REPLICAS: usize = 16;
 
 impl DatabaseUrls {
-    /// Their addresses.
     pub fn addresses(&self) -> &[DatabaseUrl] {
         &self.0
     }
@@ -189,15 +182,14 @@ impl Setting for DatabaseUrls {
     }
 }
 
-/// Servers of Redis; passwords in their URLs are never shown.
+/// URLs of Redis servers. Passwords are masked in all output.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct RedisUrl(Vec<Url>);
 
-/// Servers of a [`RedisUrl`] at most.
 const MAX_REDIS_SERVERS: usize = 100;
 
 impl RedisUrl {
-    /// Their URLs, passwords included: only for connecting to them.
+    /// Returns the URLs with their passwords. Use them only to connect.
     pub fn servers(&self) -> &[Url] {
         &self.0
     }
@@ -233,7 +225,6 @@ impl Setting for RedisUrl {
     }
 }
 
-/// A text that may be missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OptionalText(pub Option<String>);
 
@@ -250,7 +241,7 @@ impl Setting for OptionalText {
     }
 }
 
-/// The URL of a server that may be missing; a password in it is never shown.
+/// A password in the URL is masked in all output.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct OptionalUrl(pub Option<Url>);
 
@@ -275,7 +266,7 @@ impl Setting for OptionalUrl {
     }
 }
 
-/// A share of a whole.
+/// A number from 0 to 1.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Ratio(pub f64);
 
@@ -292,12 +283,11 @@ impl Setting for Ratio {
     }
 }
 
-/// A secret that may be missing; it is never shown.
+/// The secret is masked in all output.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct OptionalSecret(Option<String>);
 
 impl OptionalSecret {
-    /// The secret: only for whom it is meant.
     pub fn reveal(&self) -> Option<&str> {
         self.0.as_deref()
     }
@@ -319,7 +309,7 @@ impl Setting for OptionalSecret {
     }
 }
 
-/// A number of days for each of some tenants.
+/// Days by tenant.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TenantDays(pub BTreeMap<String, u32>);
 
@@ -344,7 +334,7 @@ impl Setting for TenantDays {
     }
 }
 
-/// An address without a port that may be missing.
+/// An IP address without a port.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OptionalAddress(pub Option<IpAddr>);
 
@@ -363,11 +353,10 @@ impl Setting for OptionalAddress {
     }
 }
 
-/// Where other nodes are.
+/// Gossip addresses of other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct JoinList(pub Vec<String>);
 
-/// Entries of a [`JoinList`] at most.
 const MAX_JOIN: usize = 1_000;
 
 impl Setting for JoinList {
@@ -397,16 +386,13 @@ impl Setting for JoinList {
     }
 }
 
-/// What keeps the index beside the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ColdProvider {
     /// A folder that all nodes share.
     Local,
-    /// A bucket of S3, or of a server that speaks its language.
+    /// Amazon S3, or a compatible server.
     S3,
-    /// A bucket of Google Cloud Storage.
     Gcs,
-    /// A container of Azure Blob Storage.
     Azure,
 }
 
@@ -432,14 +418,11 @@ impl Setting for ColdProvider {
     }
 }
 
-/// How log lines are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogFormat {
-    /// Human on a terminal, JSON otherwise.
+    /// Human on a terminal, JSON elsewhere.
     Auto,
-    /// Lines for a person.
     Human,
-    /// One JSON object a line.
     Json,
 }
 
@@ -463,7 +446,7 @@ impl Setting for LogFormat {
     }
 }
 
-/// Which log lines are written: `tracing`'s directives, such as `info,aeterna_repo=debug`.
+/// Directives of `tracing`, such as `info,aeterna_repo=debug`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogFilter(pub Option<String>);
 

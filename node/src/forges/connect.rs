@@ -19,7 +19,6 @@ const CONFIGURATION: &str = "configuration";
 pub enum ConnectError {
     #[error("{detail}")]
     Request {
-        /// The invalid parameter.
         parameter: &'static str,
         detail: String,
     },

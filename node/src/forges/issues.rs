@@ -86,7 +86,6 @@ impl std::fmt::Debug for Issues {
 }
 
 impl Issues {
-    /// Connects the source with the forges.
     pub fn set(&self, forges: &Arc<Forges>) {
         // This fails only at a second call, and there is none.
         let _ = self.0.set((Arc::downgrade(forges), Handle::current()));

@@ -96,7 +96,6 @@ impl Forges {
         Ok(identities.derived(&format!("webhook {connection}")).await?)
     }
 
-    /// Handles a webhook's message.
     pub async fn heard(&self, connection: Uuid, message: Message) -> Result<(), ManagerError> {
         let Message { event, repository, ticket } = message;
         match (event, repository) {

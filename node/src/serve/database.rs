@@ -85,7 +85,6 @@ impl OwnDatabase {
         Ok(Some(Self { catalog, start: new.start, counting }))
     }
 
-    /// Releases the database.
     pub async fn leave(self) {
         self.counting.abort();
         let left = timeout(LEAVE_TIMEOUT, self.catalog.leave_database(self.start)).await;

@@ -141,7 +141,6 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Creates the metrics, and adds those that `register` registers.
     pub fn new(register: impl FnOnce(&mut Registry)) -> Self {
         let mut metrics = Self {
             registry: Registry::default(),

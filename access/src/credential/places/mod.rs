@@ -10,7 +10,6 @@ pub use vault::{VaultLogin, VaultSettings};
 use super::kind::SecretPlace;
 use crate::token::Secret;
 
-/// Clients of the external secret stores.
 #[derive(Debug, Default)]
 pub struct Places {
     vault: Option<Vault>,
@@ -34,7 +33,6 @@ impl Places {
         }
     }
 
-    /// Renews the Vault token if necessary.
     pub(super) async fn renew(&self) {
         if let Some(vault) = &self.vault
             && let Err(error) = vault.renew().await

@@ -16,7 +16,6 @@ use vaultrs::error::ClientError;
 use crate::network::root_cause;
 use crate::token::Secret;
 
-/// Deadline of a request.
 const DEADLINE: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug)]
@@ -29,16 +28,13 @@ pub struct VaultSettings {
     pub login: VaultLogin,
 }
 
-/// The way in which this server signs in to Vault.
 #[derive(Clone, Debug)]
 pub enum VaultLogin {
     /// A token, which is renewed.
     Token(Secret),
     /// File with a token. It is read at each sign-in, so that a replaced token is used once Vault refuses the old one.
     TokenFile(PathBuf),
-    /// AppRole.
     AppRole {
-        /// Mount of the auth method.
         mount: String,
         role_id: String,
         /// File with the secret id, read at each sign-in.
@@ -46,7 +42,6 @@ pub enum VaultLogin {
     },
     /// The service account of the pod.
     Kubernetes {
-        /// Mount of the auth method.
         mount: String,
         role: String,
         /// File with the service account's token, read at each sign-in.
@@ -190,7 +185,6 @@ async fn read_at(client: &Session, path: &str) -> Result<Map<String, Value>, Cli
 #[derive(Debug)]
 struct MountOf(String);
 
-/// Mount of a secrets engine.
 #[derive(Debug, Deserialize)]
 struct Mount {
     path: String,

@@ -44,7 +44,6 @@ impl File {
         Self { state, open, is_full: AtomicBool::default(), is_closing: AtomicBool::default() }
     }
 
-    /// Returns whether writes wait for room.
     pub fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Relaxed)
     }
@@ -73,7 +72,6 @@ impl File {
         }
     }
 
-    /// Records that a write found room.
     pub fn written(&self) {
         if self.is_full.swap(false, Ordering::Relaxed) {
             tracing::info!("disk space is available again: the Raft log resumes");

@@ -47,14 +47,12 @@ const LOG: TableDefinition<u64, &[u8]> = TableDefinition::new("log");
 /// Single values, under the keys below.
 const VALUES: TableDefinition<&str, &[u8]> = TableDefinition::new("values");
 
-/// The disk's [`Identity`].
 const IDENTITY: &str = "identity";
 const VOTE: &str = "vote";
 /// The last entry known to be committed.
 const COMMITTED: &str = "committed";
 /// The last entry that was removed from the start of the log.
 const PURGED: &str = "purged";
-/// Metadata of the newest snapshot.
 const SNAPSHOT_META: &str = "snapshot.meta";
 const SNAPSHOT: &str = "snapshot";
 
@@ -167,12 +165,10 @@ impl Store {
         }
     }
 
-    /// Returns the index of the last entry known to be committed.
     pub fn committed_index(&self) -> Option<u64> {
         self.committed.load(Ordering::Relaxed).checked_sub(1)
     }
 
-    /// Returns whether writes wait for room on the disk.
     pub fn is_full(&self) -> bool {
         self.file.is_full()
     }

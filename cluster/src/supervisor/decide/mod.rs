@@ -24,15 +24,12 @@ pub enum Action {
     Propose(Command),
     /// Add a node to the group as a learner, or update the address of a member of the group.
     AddLearner {
-        /// The id of its disk.
         id: RaftId,
         member: RaftNode,
     },
     /// Promote learners and remove voters in one change.
     ChangeVoters {
-        /// Learners that become voters.
         add: BTreeSet<RaftId>,
-        /// Voters that leave the group.
         remove: BTreeSet<RaftId>,
     },
     /// Complete a change of the voters that an earlier leader began.
@@ -40,7 +37,6 @@ pub enum Action {
     RemoveLearner(RaftId),
 }
 
-/// The input of a decision.
 #[derive(Clone, Copy, Debug)]
 pub struct Situation<'a> {
     pub map: &'a ShardMap,
