@@ -105,6 +105,15 @@ fn answers(url: &str, trusted: &CertifiedKey<KeyPair>) -> bool {
 }
 
 #[test]
+fn commands_need_no_trusted_certificates_for_plain_http() {
+    let server = Server::start();
+    let (file, folder) = (tempfile::NamedTempFile::new().unwrap(), TempDir::new().unwrap());
+    let mut command = server.command(&["repo", "list", "--json"]);
+    let ran = run(command.env("SSL_CERT_FILE", file.path()).env("SSL_CERT_DIR", folder.path()));
+    assert_eq!(ran.code, 0, "{ran:?}");
+}
+
+#[test]
 fn a_renewed_certificate_is_served_without_a_restart_and_a_broken_one_is_not() {
     let (folder, old, new) = (tempfile::tempdir().unwrap(), certificate(), certificate());
     let (old_key, new_key) = (old.signing_key.serialize_pem(), new.signing_key.serialize_pem());

@@ -2,10 +2,11 @@
 
 use std::error::Error;
 use std::io::{self, Write};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::token::Secret;
+use parking_lot::Mutex;
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -37,28 +38,18 @@ pub enum ClientError {
         program: String,
     },
     #[error("cannot connect securely to {server}: {reason}; {advice}")]
-    Tls {
-        server: String,
-        reason: String,
-        advice: &'static str,
-    },
+    Tls { server: String, reason: String, advice: &'static str },
     #[error("{}", .0.detail)]
     Problem(Box<ProblemBody>),
     /// The response is not one of this API.
     #[error("{server} did not answer as an Aeterna server does ({detail}); check --server")]
-    Unexpected {
-        server: String,
-        detail: String,
-    },
+    Unexpected { server: String, detail: String },
     #[error(transparent)]
     Credentials(#[from] CredentialsError),
     #[error("cannot write the answer to a temporary file: {0}; free space there or set TMPDIR")]
     File(io::Error),
     #[error("the connection to {server} failed: {detail}")]
-    Broken {
-        server: String,
-        detail: String,
-    },
+    Broken { server: String, detail: String },
 }
 
 #[derive(Clone, Debug)]
@@ -93,11 +84,10 @@ impl Client {
             builder = builder.no_proxy();
         }
         let broken = |detail| ClientError::Broken { server: server.to_owned(), detail };
-        if base.scheme() == "https" {
-            let tls = aeterna_access::tls::client_config(None, None);
-            builder =
-                builder.tls_backend_preconfigured(tls.map_err(|error| broken(error.to_string()))?);
-        }
+        // Also for `http://`: reqwest's own TLS configuration fails on a machine without trusted certificates.
+        let tls = aeterna_access::tls::client_config(None, None);
+        let builder =
+            builder.tls_backend_preconfigured(tls.map_err(|error| broken(error.to_string()))?);
         let http = builder.build().map_err(|error| broken(error.to_string()))?;
         let given = std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.is_empty());
         let stored = match &given {
@@ -215,11 +205,11 @@ impl Client {
     }
 
     fn token(&self) -> Option<Secret> {
-        self.token.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.token.lock().clone()
     }
 
     fn set_token(&self, token: &str) {
-        *self.token.lock().unwrap_or_else(PoisonError::into_inner) = Some(Secret::new(token));
+        *self.token.lock() = Some(Secret::new(token));
     }
 
     async fn refused(&self, status: StatusCode, response: Response) -> ClientError {
