@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::builder::PossibleValuesParser;
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 
 use super::access_args::{AuditArgs, LoginArgs, PolicyArgs, TokenArgs};
 use super::cluster_args::{BackupArgs, ClusterArgs, NodeArgs, ShardArgs};
@@ -29,12 +29,63 @@ const EXAMPLES: &str = "Examples:
 const SERVER_HERE: &str =
     "Run it on the machine or in the container of the server, with the server's configuration.";
 
-/// Exact code search over git repositories.
-#[derive(Debug, Parser)]
-#[command(name = "aeterna", version, propagate_version = true, after_help = EXAMPLES)]
+/// Prefix of the long form of some commands: `aeterna code-search repo` is `aeterna repo`.
+const PREFIX: &str = "code-search";
+const PREFIXED_COMMANDS: [&str; 8] =
+    ["search", "repo", "request", "cluster", "shard", "node", "storage", "usage"];
+
+/// The parser is not derived, because both forms of a command become the same [`Command`].
+#[derive(Debug)]
 pub struct Cli {
-    #[command(subcommand)]
     pub command: Command,
+}
+
+impl Parser for Cli {}
+
+impl CommandFactory for Cli {
+    fn command() -> clap::Command {
+        let group =
+            |name| clap::Command::new(name).subcommand_required(true).arg_required_else_help(true);
+        let is_prefixed = |command: &clap::Command| PREFIXED_COMMANDS.contains(&command.get_name());
+        let program = Command::augment_subcommands(group("aeterna"));
+        let long_forms = program.get_subcommands().filter(|command| is_prefixed(command));
+        let long_forms =
+            long_forms.enumerate().map(|(index, command)| command.clone().display_order(index));
+        let prefix =
+            group(PREFIX).about("Search code and manage what is indexed").subcommands(long_forms);
+        program
+            .mut_subcommands(|command| {
+                match command.get_about().filter(|_| is_prefixed(&command)) {
+                    Some(about) => {
+                        let about =
+                            format!("{about} (short for `{PREFIX} {}`)", command.get_name());
+                        command.about(about)
+                    }
+                    None => command,
+                }
+            })
+            .subcommand(prefix)
+            .about("Exact code search over git repositories")
+            .version(env!("CARGO_PKG_VERSION"))
+            .propagate_version(true)
+            .after_help(EXAMPLES)
+    }
+
+    fn command_for_update() -> clap::Command {
+        Self::command()
+    }
+}
+
+impl FromArgMatches for Cli {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let matches = matches.subcommand_matches(PREFIX).unwrap_or(matches);
+        Ok(Self { command: Command::from_arg_matches(matches)? })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -47,21 +98,19 @@ pub enum Command {
     /// Stop the server of a data folder, and wait until it has handed over its work.
     #[command(after_help = SERVER_HERE)]
     Stop(ConfigArgs),
-    /// Search the indexed repositories (short for `code-search search`).
+    /// Search the indexed repositories.
     Search(SearchArgs),
-    /// Manage what is indexed (short for `code-search repo`).
+    /// Manage what is indexed.
     Repo(RepoArgs),
-    /// Request repositories and decide on requests (short for `code-search request`).
+    /// Request repositories and decide on requests.
     Request(RequestArgs),
-    /// Search code and manage what is indexed.
-    CodeSearch(CodeSearchArgs),
-    /// Run a cluster on this machine, or show a cluster's status (short for `code-search cluster`).
+    /// Run a cluster on this machine, or show a cluster's status.
     Cluster(ClusterArgs),
-    /// Show and change shard ownership (short for `code-search shard`).
+    /// Show and change shard ownership.
     Shard(ShardArgs),
-    /// List, drain and remove cluster nodes (short for `code-search node`).
+    /// List, drain and remove cluster nodes.
     Node(NodeArgs),
-    /// Verify cold storage (short for `code-search storage`).
+    /// Verify cold storage.
     Storage(StorageArgs),
     /// Show when backups were made.
     Backup(BackupArgs),
@@ -73,7 +122,7 @@ pub enum Command {
     Logout(LoginArgs),
     /// Create, list and revoke API tokens.
     Token(TokenArgs),
-    /// Show how often repositories are searched and read (short for `code-search usage`).
+    /// Show how often repositories are searched and read.
     Usage(UsageArgs),
     /// Add a forge's repositories and keep them up to date.
     Connect(ConnectArgs),
@@ -175,32 +224,6 @@ pub struct ServeArgs {
     /// Stop when standard input closes, for example because the parent process has exited.
     #[arg(long)]
     pub stop_with_stdin: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct CodeSearchArgs {
-    #[command(subcommand)]
-    pub command: CodeSearchCommand,
-}
-
-#[derive(Debug, Subcommand)]
-pub enum CodeSearchCommand {
-    /// Search the indexed repositories.
-    Search(SearchArgs),
-    /// Manage what is indexed.
-    Repo(RepoArgs),
-    /// Request repositories and decide on requests.
-    Request(RequestArgs),
-    /// Run a cluster on this machine, or show a cluster's status.
-    Cluster(ClusterArgs),
-    /// Show and change shard ownership.
-    Shard(ShardArgs),
-    /// List, drain and remove cluster nodes.
-    Node(NodeArgs),
-    /// Verify cold storage.
-    Storage(StorageArgs),
-    /// Show how often repositories are searched and read.
-    Usage(UsageArgs),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -394,11 +417,14 @@ pub enum ConfigCommand {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used)]
     use super::*;
-    use clap::CommandFactory;
 
     #[test]
     fn the_definition_is_consistent() {
         Cli::command().debug_assert();
+        let program = Cli::command();
+        let long_forms = program.find_subcommand(PREFIX).unwrap().get_subcommands();
+        assert_eq!(long_forms.map(clap::Command::get_name).collect::<Vec<_>>(), PREFIXED_COMMANDS);
+        assert!(Cli::try_parse_from(["aeterna", PREFIX, "serve"]).is_err());
     }
 
     #[test]

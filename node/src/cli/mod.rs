@@ -47,19 +47,10 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser};
 
-use self::access_args::{AuditArgs, LoginArgs, PolicyArgs, TokenArgs};
-use self::args::{
-    Cli, CodeSearchArgs, CodeSearchCommand, Command, ConfigArgs, ConfigCommand, ConfigCommandArgs,
-    McpArgs, RepoArgs, StorageArgs,
-};
+use self::args::{Cli, Command, ConfigCommand, ConfigCommandArgs};
 use self::client::ClientError;
-use self::cluster_args::{BackupArgs, ClusterArgs, ClusterCommand, NodeArgs, ShardArgs};
-use self::connect_args::ConnectArgs;
-use self::credential_args::CredentialArgs;
-use self::request_args::RequestArgs;
-use self::search_args::SearchArgs;
+use self::cluster_args::ClusterCommand;
 use self::terminal::printable;
-use self::usage_args::UsageArgs;
 use crate::api::problem::ProblemBody;
 use crate::config::{self, ConfigError};
 use crate::serve::{self, ServeError, ServeOptions};
@@ -100,10 +91,7 @@ pub enum CommandError {
     #[error(transparent)]
     Client(#[from] ClientError),
     #[error("{}", problem.detail)]
-    Search {
-        problem: Box<ProblemBody>,
-        query: String,
-    },
+    Search { problem: Box<ProblemBody>, query: String },
     #[error("the audit log was not verified: {0}")]
     Unverified(Box<Self>),
     #[error("cannot write the output: {0}")]
@@ -150,49 +138,29 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
             serve::run(options, first_index::run)?;
             Ok(Exit::Success)
         }
-        Command::Healthcheck(args) => client_command(ClientCommand::Healthcheck(args)),
-        Command::Stop(args) => client_command(ClientCommand::Stop(args)),
-        Command::Search(args)
-        | Command::CodeSearch(CodeSearchArgs { command: CodeSearchCommand::Search(args) }) => {
-            client_command(ClientCommand::Search(args))
-        }
-        Command::Repo(args)
-        | Command::CodeSearch(CodeSearchArgs { command: CodeSearchCommand::Repo(args) }) => {
-            client_command(ClientCommand::Repo(args))
-        }
-        Command::Request(args)
-        | Command::CodeSearch(CodeSearchArgs { command: CodeSearchCommand::Request(args) }) => {
-            client_command(ClientCommand::Request(args))
-        }
-        Command::Cluster(args)
-        | Command::CodeSearch(CodeSearchArgs { command: CodeSearchCommand::Cluster(args) }) => {
-            client_command(ClientCommand::Cluster(args))
-        }
-        Command::Shard(args)
-        | Command::CodeSearch(CodeSearchArgs { command: CodeSearchCommand::Shard(args) }) => {
-            client_command(ClientCommand::Shard(args))
-        }
-        Command::Node(args)
-        | Command::CodeSearch(CodeSearchArgs { command: CodeSearchCommand::Node(args) }) => {
-            client_command(ClientCommand::Node(args))
-        }
-        Command::Storage(args)
-        | Command::CodeSearch(CodeSearchArgs { command: CodeSearchCommand::Storage(args) }) => {
-            client_command(ClientCommand::Storage(args))
-        }
-        Command::Usage(args)
-        | Command::CodeSearch(CodeSearchArgs { command: CodeSearchCommand::Usage(args) }) => {
-            client_command(ClientCommand::Usage(args))
-        }
-        Command::Backup(args) => client_command(ClientCommand::Backup(args)),
-        Command::Mcp(args) => client_command(ClientCommand::Mcp(args)),
-        Command::Login(args) => client_command(ClientCommand::Login(args)),
-        Command::Logout(args) => client_command(ClientCommand::Logout(args)),
-        Command::Token(args) => client_command(ClientCommand::Token(args)),
-        Command::Connect(args) => client_command(ClientCommand::Connect(args)),
-        Command::Credential(args) => client_command(ClientCommand::Credential(args)),
-        Command::Policy(args) => client_command(ClientCommand::Policy(args)),
-        Command::Audit(args) => client_command(ClientCommand::Audit(args)),
+        Command::Healthcheck(args) => block_on(operate::healthcheck(&args)),
+        Command::Stop(args) => block_on(operate::stop(&args)),
+        Command::Search(args) => block_on(search::run(&args)),
+        Command::Repo(args) => block_on(repos::run(&args)),
+        Command::Request(args) => block_on(requests::run(&args)),
+        Command::Cluster(args) => match args.command {
+            ClusterCommand::Dev(args) => block_on(dev::run(&args)),
+            ClusterCommand::Status(args) => block_on(cluster::status(&args)),
+            ClusterCommand::Recover(args) => block_on(recover::run(&args)),
+        },
+        Command::Shard(args) => block_on(shards::shard(&args)),
+        Command::Node(args) => block_on(shards::node(&args)),
+        Command::Storage(args) => block_on(storage::run(&args)),
+        Command::Backup(args) => block_on(backup::run(&args)),
+        Command::Usage(args) => block_on(usage::run(&args)),
+        Command::Mcp(args) => block_on(mcp::run(&args)),
+        Command::Login(args) => block_on(login::login(&args)),
+        Command::Logout(args) => block_on(login::logout(&args)),
+        Command::Token(args) => block_on(access::token(&args)),
+        Command::Connect(args) => block_on(connect::run(&args)),
+        Command::Credential(args) => block_on(git_credentials::run(&args)),
+        Command::Policy(args) => block_on(access::policy(&args)),
+        Command::Audit(args) => block_on(access::audit(&args)),
         Command::Config(args) => show_config(&args),
         Command::Completions { shell } => completion::print_script(shell),
         Command::Docs { page } => docs::run(page.as_deref()),
@@ -200,61 +168,10 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
     }
 }
 
-enum ClientCommand {
-    Healthcheck(ConfigArgs),
-    Stop(ConfigArgs),
-    Search(SearchArgs),
-    Repo(RepoArgs),
-    Request(RequestArgs),
-    Cluster(ClusterArgs),
-    Shard(ShardArgs),
-    Node(NodeArgs),
-    Storage(StorageArgs),
-    Backup(BackupArgs),
-    Usage(UsageArgs),
-    Mcp(McpArgs),
-    Login(LoginArgs),
-    Logout(LoginArgs),
-    Token(TokenArgs),
-    Connect(ConnectArgs),
-    Credential(CredentialArgs),
-    Policy(PolicyArgs),
-    Audit(AuditArgs),
-}
-
-fn client_command(command: ClientCommand) -> Result<Exit, CommandError> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(async {
-        match command {
-            ClientCommand::Healthcheck(args) => operate::healthcheck(&args).await,
-            ClientCommand::Stop(args) => operate::stop(&args).await,
-            ClientCommand::Search(args) => search::run(&args).await,
-            ClientCommand::Repo(args) => repos::run(&args).await,
-            ClientCommand::Request(args) => requests::run(&args).await,
-            ClientCommand::Cluster(ClusterArgs { command: ClusterCommand::Dev(args) }) => {
-                dev::run(&args).await
-            }
-            ClientCommand::Cluster(ClusterArgs { command: ClusterCommand::Status(args) }) => {
-                cluster::status(&args).await
-            }
-            ClientCommand::Cluster(ClusterArgs { command: ClusterCommand::Recover(args) }) => {
-                recover::run(&args).await
-            }
-            ClientCommand::Shard(args) => shards::shard(&args).await,
-            ClientCommand::Node(args) => shards::node(&args).await,
-            ClientCommand::Storage(args) => storage::run(&args).await,
-            ClientCommand::Backup(args) => backup::run(&args).await,
-            ClientCommand::Usage(args) => usage::run(&args).await,
-            ClientCommand::Mcp(args) => mcp::run(&args).await,
-            ClientCommand::Login(args) => login::login(&args).await,
-            ClientCommand::Logout(args) => login::logout(&args).await,
-            ClientCommand::Token(args) => access::token(&args).await,
-            ClientCommand::Connect(args) => connect::run(&args).await,
-            ClientCommand::Credential(args) => git_credentials::run(&args).await,
-            ClientCommand::Policy(args) => access::policy(&args).await,
-            ClientCommand::Audit(args) => access::audit(&args).await,
-        }
-    })
+fn block_on(
+    command: impl Future<Output = Result<Exit, CommandError>>,
+) -> Result<Exit, CommandError> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(command)
 }
 
 fn show_config(args: &ConfigCommandArgs) -> Result<Exit, CommandError> {
