@@ -5,12 +5,11 @@ use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
-use crate::config;
+use crate::config::{self, ListenAddress};
 use crate::files::write_durably;
 
 pub const SERVER_VARIABLE: &str = "AETERNA_SERVER";
 const FILE: &str = "client.toml";
-const DEFAULT_SERVER: &str = "http://127.0.0.1:8080";
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -38,7 +37,7 @@ fn server_in(folder: &Path) -> Result<String, ClientConfigError> {
         Err(error) => Err(error.to_string()),
     };
     let ClientConfig { server } = parsed.map_err(|reason| ClientConfigError { path, reason })?;
-    Ok(server.unwrap_or_else(|| DEFAULT_SERVER.to_owned()))
+    Ok(server.unwrap_or_else(|| format!("http://{}", ListenAddress::default().0)))
 }
 
 pub fn server_of_environment() -> Option<String> {
@@ -68,6 +67,8 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
+
+    const DEFAULT_SERVER: &str = "http://127.0.0.1:8080";
 
     #[test]
     fn the_file_names_a_server_and_nothing_else() {

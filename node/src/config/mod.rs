@@ -65,15 +65,9 @@ pub struct FlagValue {
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     #[error("cannot read the configuration file {path}: {source}")]
-    Read {
-        path: PathBuf,
-        source: std::io::Error,
-    },
+    Read { path: PathBuf, source: std::io::Error },
     #[error("{path} is not valid TOML: {message}")]
-    Syntax {
-        path: PathBuf,
-        message: String,
-    },
+    Syntax { path: PathBuf, message: String },
     #[error("{place}: unknown setting `{key}`{suggestion}")]
     UnknownKey {
         /// File and line, or flag.

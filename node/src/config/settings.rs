@@ -1,8 +1,14 @@
 //! Every setting, defined once: its field, key, environment variable, bounds, default and description.
 
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
+use aeterna_access::caller::{DEFAULT_TENANT, DEVELOPER};
+use aeterna_access::oidc::ClaimNames;
 use aeterna_cluster::shard_map::MAX_SHARDS;
+use aeterna_cluster::supervisor::rules::Rules;
+use aeterna_repo::ManagerConfig;
+use aeterna_repo::cold_storage::ColdLimits;
 
 use super::connections::Connections;
 use super::values::{
@@ -59,6 +65,9 @@ const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
+/// A setting that configures a library takes its default from that library.
+static MANAGER: LazyLock<ManagerConfig> = LazyLock::new(|| ManagerConfig::new(""));
+
 settings! {
     /// HTTP listen address; port 0 picks a free port. Beyond loopback addresses, callers must sign in
     /// (`access.administrator_token_file` or `openid.issuer`), over TLS (`http.tls_certificate`) or through a
@@ -77,7 +86,7 @@ settings! {
     /// replaced password is used at once.
     database_password_file: OptionalText = OptionalText::default(), "database_password_file", "DATABASE_PASSWORD_FILE", None;
     /// Maximum number of database connections, and of connections to each replica.
-    database_connections: u64 = 8, "database_connections", "AETERNA_DATABASE_CONNECTIONS", Some((1, 1000));
+    database_connections: u64 = MANAGER.database_connections.into(), "database_connections", "AETERNA_DATABASE_CONNECTIONS", Some((1, 1000));
     /// Redis server that caches first pages of searches and permissions, or servers of a Redis Cluster separated by
     /// commas: `redis://USER:PASSWORD@HOST:PORT`, or `rediss://` for TLS. Anyone who can read it can read code. Default: each
     /// node caches in memory.
@@ -116,13 +125,13 @@ settings! {
     cluster_shards: u64 = 256, "cluster.shards", "AETERNA_CLUSTER_SHARDS", Some((1, MAX_SHARDS as u64));
     /// Number of nodes that hold each shard, the owner included. With 2 or more, searches stay complete when a
     /// node dies. Use the same value on every node: the leader applies its own.
-    cluster_replicas: u64 = 1, "cluster.replicas", "AETERNA_CLUSTER_REPLICAS", Some((1, 3));
+    cluster_replicas: u64 = Rules::default().copies as u64, "cluster.replicas", "AETERNA_CLUSTER_REPLICAS", Some((1, 3));
     /// Failure zone of the node; replicas of a shard are placed in different zones.
     cluster_zone: OptionalText = OptionalText::default(), "cluster.zone", "AETERNA_CLUSTER_ZONE", None;
     /// Relative capacity for shards; 100 is standard.
     cluster_capacity: u64 = 100, "cluster.capacity", "AETERNA_CLUSTER_CAPACITY", Some((1, 10_000));
     /// Seconds without a heartbeat after which a node is declared dead and its shards are reassigned.
-    heartbeat_timeout_seconds: u64 = 10, "cluster.heartbeat_timeout_seconds", "AETERNA_CLUSTER_HEARTBEAT_TIMEOUT_SECONDS", Some((2, 3600));
+    heartbeat_timeout_seconds: u64 = Rules::default().heartbeat_timeout.as_secs(), "cluster.heartbeat_timeout_seconds", "AETERNA_CLUSTER_HEARTBEAT_TIMEOUT_SECONDS", Some((2, 3600));
     /// Disk usage, in percent, above which a node receives no more shards.
     disk_high_percent: u64 = 90, "cluster.disk_high_percent", "AETERNA_CLUSTER_DISK_HIGH_PERCENT", Some((1, 100));
     /// Interval, in milliseconds, at which a replica checks for new uploads of its shard's owner. Idle shards
@@ -170,7 +179,7 @@ settings! {
     /// Download bandwidth limit in KiB per second; 0 is unlimited.
     cold_download_kib: u64 = 0, "cold_storage.download_kib_per_second", "AETERNA_COLD_STORAGE_DOWNLOAD_KIB_PER_SECOND", Some((0, 1 << 32));
     /// Timeout, in seconds, of one request to cold storage.
-    cold_call_timeout_seconds: u64 = 30, "cold_storage.call_timeout_seconds", "AETERNA_COLD_STORAGE_CALL_TIMEOUT_SECONDS", Some((1, 3600));
+    cold_call_timeout_seconds: u64 = ColdLimits::default().call_timeout.as_secs(), "cold_storage.call_timeout_seconds", "AETERNA_COLD_STORAGE_CALL_TIMEOUT_SECONDS", Some((1, 3600));
 
     /// Number of days without use after which a repository is archived; 0 disables it. Default: 30, and 0 with
     /// `local` cold storage, where it would free little.
@@ -212,17 +221,17 @@ settings! {
     openid_scopes: String = "profile email offline_access".to_owned(), "openid.scopes", "AETERNA_OPENID_SCOPES", None;
     /// Claims with the caller's name, separated by commas; the first that a token has counts. `email` and
     /// `preferred_username` read better in policies, and are safe if people cannot change them.
-    openid_principal_claims: String = "sub".to_owned(), "openid.principal_claims", "AETERNA_OPENID_PRINCIPAL_CLAIMS", None;
+    openid_principal_claims: String = ClaimNames::default().principal.join(","), "openid.principal_claims", "AETERNA_OPENID_PRINCIPAL_CLAIMS", None;
     /// Claim with the caller's tenant. Default: everyone belongs to `openid.tenant`.
     openid_tenant_claim: OptionalText = OptionalText::default(), "openid.tenant_claim", "AETERNA_OPENID_TENANT_CLAIM", None;
     /// Tenant of callers whose token names none.
-    openid_tenant: String = "default".to_owned(), "openid.tenant", "AETERNA_OPENID_TENANT", None;
+    openid_tenant: String = DEFAULT_TENANT.to_owned(), "openid.tenant", "AETERNA_OPENID_TENANT", None;
     /// Claim with the caller's roles; dots lead into nested claims, as in `realm_access.roles`.
-    openid_roles_claim: String = "roles".to_owned(), "openid.roles_claim", "AETERNA_OPENID_ROLES_CLAIM", None;
+    openid_roles_claim: String = ClaimNames::default().roles, "openid.roles_claim", "AETERNA_OPENID_ROLES_CLAIM", None;
     /// Claim with the caller's groups.
-    openid_groups_claim: String = "groups".to_owned(), "openid.groups_claim", "AETERNA_OPENID_GROUPS_CLAIM", None;
+    openid_groups_claim: String = ClaimNames::default().groups, "openid.groups_claim", "AETERNA_OPENID_GROUPS_CLAIM", None;
     /// Roles of everyone who signs in, separated by commas.
-    openid_roles: String = "developer".to_owned(), "openid.roles", "AETERNA_OPENID_ROLES", None;
+    openid_roles: String = DEVELOPER.to_owned(), "openid.roles", "AETERNA_OPENID_ROLES", None;
     /// Roles of groups: `GROUP=ROLE` pairs separated by commas.
     openid_group_roles: OptionalText = OptionalText::default(), "openid.group_roles", "AETERNA_OPENID_GROUP_ROLES", None;
     /// Allow a provider at a private address.
@@ -289,7 +298,7 @@ settings! {
     /// Maximum duration of a graceful shutdown, in seconds.
     shutdown_timeout_seconds: u64 = 30, "http.shutdown_timeout_seconds", "AETERNA_HTTP_SHUTDOWN_TIMEOUT_SECONDS", Some((1, 3600));
     /// Maximum size, in bytes, of a file returned by the file endpoint.
-    max_file_response_bytes: u64 = 32 * MIB, "http.max_file_response_bytes", "AETERNA_HTTP_MAX_FILE_RESPONSE_BYTES", Some((KIB, GIB));
+    max_file_response_bytes: u64 = MANAGER.git.max_file_bytes, "http.max_file_response_bytes", "AETERNA_HTTP_MAX_FILE_RESPONSE_BYTES", Some((KIB, GIB));
 
     /// Listen address for probes and metrics, such as `0.0.0.0:8083`; port 0 picks a free port. Serves `/livez`,
     /// `/readyz` and `/metrics` over plain HTTP without sign-in, and names no repositories or tenants. Default:
@@ -325,19 +334,19 @@ settings! {
     max_search_timeout_seconds: u64 = 60, "search.max_timeout_seconds", "AETERNA_SEARCH_MAX_TIMEOUT_SECONDS", Some((1, 3600));
 
     /// Number of index shards of a single node; fixed when the data folder is created.
-    shards: u64 = 16, "indexing.shards", "AETERNA_INDEXING_SHARDS", Some((1, 1024));
+    shards: u64 = MANAGER.shards.into(), "indexing.shards", "AETERNA_INDEXING_SHARDS", Some((1, 1024));
     /// Maximum number of repositories being cloned or indexed at once.
-    workers: u64 = 2, "indexing.workers", "AETERNA_INDEXING_WORKERS", Some((1, 256));
+    workers: u64 = MANAGER.workers as u64, "indexing.workers", "AETERNA_INDEXING_WORKERS", Some((1, 256));
     /// Threads per indexing job; 0 uses one per processor.
     indexing_threads: u64 = 0, "indexing.threads", "AETERNA_INDEXING_THREADS", Some((0, 1024));
     /// Disk usage, in percent, above which fetching and indexing pause until space is freed. Searches and
     /// removals continue.
-    disk_critical_percent: u64 = 98, "indexing.disk_critical_percent", "AETERNA_INDEXING_DISK_CRITICAL_PERCENT", Some((1, 100));
+    disk_critical_percent: u64 = MANAGER.disk_critical_percent, "indexing.disk_critical_percent", "AETERNA_INDEXING_DISK_CRITICAL_PERCENT", Some((1, 100));
     /// Maximum size, in bytes, of a file whose content is indexed; larger files are found by path.
-    max_file_bytes: u64 = 256 * MIB, "indexing.max_file_bytes", "AETERNA_INDEXING_MAX_FILE_BYTES", Some((KIB, 64 * GIB));
+    max_file_bytes: u64 = MANAGER.index.max_file_bytes, "indexing.max_file_bytes", "AETERNA_INDEXING_MAX_FILE_BYTES", Some((KIB, 64 * GIB));
 
     /// Maximum number of indexed branches and tags per repository.
-    max_revisions: u64 = 10_000, "indexing.max_revisions", "AETERNA_INDEXING_MAX_REVISIONS", Some((1, 1_000_000));
+    max_revisions: u64 = MANAGER.max_revisions as u64, "indexing.max_revisions", "AETERNA_INDEXING_MAX_REVISIONS", Some((1, 1_000_000));
     /// Interval, in seconds, at which remotes are checked for new commits, which are then fetched; 0 disables it.
     sync_interval_seconds: u64 = 60, "indexing.sync_interval_seconds", "AETERNA_INDEXING_SYNC_INTERVAL_SECONDS", Some((0, 31_536_000));
     /// Longest interval, in seconds, at which a remote is checked: one without new commits for long is checked less
@@ -345,9 +354,9 @@ settings! {
     quiet_sync_interval_seconds: u64 = 3600, "indexing.quiet_sync_interval_seconds", "AETERNA_INDEXING_QUIET_SYNC_INTERVAL_SECONDS", Some((0, 31_536_000));
     /// Maximum number of commits per repository that are read for the author and date of each file's last
     /// change.
-    history_commits: u64 = 2_000_000, "indexing.history_commits", "AETERNA_INDEXING_HISTORY_COMMITS", Some((1, 1_000_000_000));
+    history_commits: u64 = MANAGER.history_commits, "indexing.history_commits", "AETERNA_INDEXING_HISTORY_COMMITS", Some((1, 1_000_000_000));
     /// Number of attempts before a failing repository stays in state `error`.
-    attempts: u64 = 8, "indexing.attempts", "AETERNA_INDEXING_ATTEMPTS", Some((1, 1000));
+    attempts: u64 = MANAGER.retry.attempts.into(), "indexing.attempts", "AETERNA_INDEXING_ATTEMPTS", Some((1, 1000));
 
     /// Forges to connect, as `[[connections]]` tables; see [forges.md](forges.md).
     connections: Connections = Connections::default(), "connections", "AETERNA_CONNECTIONS", None;
@@ -359,22 +368,22 @@ settings! {
 
     /// Allow repositories to be added by local path. Everyone who can add repositories can then read every
     /// repository that the server can read. With access control, the default is `false`.
-    allow_local_paths: bool = true, "git.allow_local_paths", "AETERNA_GIT_ALLOW_LOCAL_PATHS", None;
+    allow_local_paths: bool = MANAGER.git.allow_local_paths, "git.allow_local_paths", "AETERNA_GIT_ALLOW_LOCAL_PATHS", None;
     /// Allow git servers at private, loopback and other non-public addresses. With access control, the default is
     /// `false`: everyone who can request repositories can then make the server connect to hosts of its own network.
     allow_private_addresses: bool = true, "git.allow_private_addresses", "AETERNA_GIT_ALLOW_PRIVATE_ADDRESSES", None;
     /// Allow unencrypted `http://` URLs.
-    allow_http: bool = false, "git.allow_http", "AETERNA_GIT_ALLOW_HTTP", None;
+    allow_http: bool = MANAGER.git.allow_http, "git.allow_http", "AETERNA_GIT_ALLOW_HTTP", None;
     /// Timeout, in seconds, of a clone or fetch.
-    fetch_timeout_seconds: u64 = 7200, "git.fetch_timeout_seconds", "AETERNA_GIT_FETCH_TIMEOUT_SECONDS", Some((1, 604_800));
+    fetch_timeout_seconds: u64 = MANAGER.git.fetch_timeout.as_secs(), "git.fetch_timeout_seconds", "AETERNA_GIT_FETCH_TIMEOUT_SECONDS", Some((1, 604_800));
     /// Timeout, in seconds, of connecting to a git server.
-    connect_timeout_seconds: u64 = 20, "git.connect_timeout_seconds", "AETERNA_GIT_CONNECT_TIMEOUT_SECONDS", Some((1, 3600));
+    connect_timeout_seconds: u64 = MANAGER.git.connect_timeout.as_secs(), "git.connect_timeout_seconds", "AETERNA_GIT_CONNECT_TIMEOUT_SECONDS", Some((1, 3600));
     /// Seconds without received data after which a clone or fetch fails.
-    stall_timeout_seconds: u64 = 60, "git.stall_timeout_seconds", "AETERNA_GIT_STALL_TIMEOUT_SECONDS", Some((1, 86_400));
+    stall_timeout_seconds: u64 = MANAGER.git.stall_timeout.as_secs(), "git.stall_timeout_seconds", "AETERNA_GIT_STALL_TIMEOUT_SECONDS", Some((1, 86_400));
     /// Maximum size, in bytes, of a repository's mirror.
-    max_repository_bytes: u64 = 64 * GIB, "git.max_repository_bytes", "AETERNA_GIT_MAX_REPOSITORY_BYTES", Some((MIB, 16_384 * GIB));
+    max_repository_bytes: u64 = MANAGER.git.max_repository_bytes, "git.max_repository_bytes", "AETERNA_GIT_MAX_REPOSITORY_BYTES", Some((MIB, 16_384 * GIB));
     /// Maximum number of files per revision.
-    max_files: u64 = 5_000_000, "git.max_files", "AETERNA_GIT_MAX_FILES", Some((1, 1_000_000_000));
+    max_files: u64 = MANAGER.git.max_files as u64, "git.max_files", "AETERNA_GIT_MAX_FILES", Some((1, 1_000_000_000));
 }
 
 impl Setting for Option<ListenAddress> {
