@@ -39,7 +39,18 @@ impl Kind {
 
     /// Returns whether the forge reveals who may read a repository, by login names that also exist elsewhere.
     pub fn tells_readers(self) -> bool {
-        matches!(self, Self::Github | Self::Gitlab | Self::Gitea)
+        match self {
+            Self::Github | Self::Gitlab | Self::Gitea => true,
+            Self::Bitbucket | Self::List => false,
+        }
+    }
+
+    /// Returns whether a server at an unknown host may be of this kind, so that detection has to try it.
+    pub fn is_self_hosted(self) -> bool {
+        match self {
+            Self::Github | Self::Gitlab | Self::Gitea => true,
+            Self::Bitbucket | Self::List => false,
+        }
     }
 
     /// Returns the kind of a well-known host.
@@ -78,7 +89,7 @@ pub enum AddressError {
     Scheme(String),
     #[error("the URL has a user name or password; add it with `aeterna credential add {0}`")]
     Credentials(String),
-    #[error("there is no kind of forge {0:?}; there are: github, gitlab, gitea, bitbucket, list")]
+    #[error("there is no kind of forge {0:?}; there are: {kinds}", kinds = Kind::ALL.map(Kind::as_str).join(", "))]
     Kind(String),
     /// Bitbucket only lists repositories by workspace.
     #[error("name a workspace: https://bitbucket.org/workspace")]
@@ -119,14 +130,14 @@ impl Address {
         server.set_path(folder);
         server.set_query(None);
         let owner = Some(owner.to_owned()).filter(|owner| !owner.is_empty());
-        if kind == Kind::Bitbucket && owner.is_none() {
-            return Err(AddressError::Workspace);
-        }
         let is_nested = owner.as_ref().is_some_and(|owner| owner.contains('/'));
-        if is_nested && kind != Kind::Gitlab {
-            return Err(wrong());
+        match kind {
+            Kind::Bitbucket if owner.is_none() => Err(AddressError::Workspace),
+            Kind::Github | Kind::Gitea | Kind::Bitbucket if is_nested => Err(wrong()),
+            Kind::Github | Kind::Gitlab | Kind::Gitea | Kind::Bitbucket | Kind::List => {
+                Ok(Self { kind, server, owner })
+            }
         }
-        Ok(Self { kind, server, owner })
     }
 
     /// Returns all possible addresses for a URL, the one with the shortest base path first. Gitea and GitLab can be
@@ -137,7 +148,7 @@ impl Address {
         let is_known = url.host_str().and_then(Kind::of_host).is_some();
         let path = match kind {
             Kind::Gitea | Kind::Gitlab if !is_known => url.path().trim_matches('/'),
-            _ => "",
+            Kind::Github | Kind::Gitlab | Kind::Gitea | Kind::Bitbucket | Kind::List => "",
         };
         let ends = path.match_indices('/').map(|(end, _)| end).chain([path.len()]);
         let folders = ends.filter(|end| *end > 0).take(MAX_FOLDERS);
@@ -188,6 +199,14 @@ pub(crate) fn web_url(text: &str, allow_http: bool) -> Result<Url, AddressError>
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+
+    #[test]
+    fn all_lists_every_kind_under_its_serialized_name() {
+        // The derived deserializer names every variant in its error.
+        let error = serde_json::from_value::<Kind>("?".into()).unwrap_err().to_string();
+        let listed = Kind::ALL.map(|kind| format!("`{kind}`")).join(", ");
+        assert_eq!(error, format!("unknown variant `?`, expected one of {listed}"));
+    }
 
     #[test]
     fn a_url_names_a_forge_and_an_owner() {

@@ -255,7 +255,9 @@ impl Http {
             (Some(login), Kind::Bitbucket) if login.user == BITBUCKET_TOKEN => {
                 request.bearer_auth(login.password.expose())
             }
-            (Some(login), _) => request.basic_auth(&login.user, Some(login.password.expose())),
+            (Some(login), Kind::Gitea | Kind::Bitbucket | Kind::List) => {
+                request.basic_auth(&login.user, Some(login.password.expose()))
+            }
         };
         let url = url.to_string();
         let failed = |error: reqwest::Error| failure(&url, &error);

@@ -117,16 +117,20 @@ impl Request<'_> {
 /// forge with the line break at the end of its file, so that is accepted, too.
 pub fn is_genuine(kind: Kind, secret: &Secret, proof: &str, body: &[u8]) -> bool {
     let secret = secret.expose();
-    // GitLab sends the secret instead of a signature.
-    if kind == Kind::Gitlab {
-        return verify_slices_are_equal(secret.as_bytes(), proof.trim_end().as_bytes()).is_ok();
+    match kind {
+        // GitLab sends the secret instead of a signature.
+        Kind::Gitlab => {
+            verify_slices_are_equal(secret.as_bytes(), proof.trim_end().as_bytes()).is_ok()
+        }
+        Kind::Github | Kind::Gitea | Kind::Bitbucket | Kind::List => {
+            let proof = proof.strip_prefix("sha256=").unwrap_or(proof);
+            let Some(proof) = from_hex(proof) else { return false };
+            ["", "\n", "\r\n"].iter().any(|end| {
+                let key = hmac::Key::new(hmac::HMAC_SHA256, format!("{secret}{end}").as_bytes());
+                hmac::verify(&key, body, &proof).is_ok()
+            })
+        }
     }
-    let proof = proof.strip_prefix("sha256=").unwrap_or(proof);
-    let Some(proof) = from_hex(proof) else { return false };
-    ["", "\n", "\r\n"].iter().any(|end| {
-        let key = hmac::Key::new(hmac::HMAC_SHA256, format!("{secret}{end}").as_bytes());
-        hmac::verify(&key, body, &proof).is_ok()
-    })
 }
 
 fn from_hex(text: &str) -> Option<Vec<u8>> {
@@ -203,7 +207,9 @@ pub fn read(kind: Kind, event: &str, body: &[u8]) -> Option<Message> {
         (Kind::Gitlab, _) => {
             number(body.issue).or_else(|| number(body.merge_request).map(merge_request))
         }
-        _ => number(body.issue.or(body.pull_request)),
+        (Kind::Github | Kind::Gitea | Kind::Bitbucket | Kind::List, _) => {
+            number(body.issue.or(body.pull_request))
+        }
     };
     let repository = id.or(body.project_id.map(|id| id.to_string()));
     Some(Message { event: known, repository, ticket })
@@ -251,7 +257,9 @@ fn event_of(kind: Kind, event: &str) -> Event {
         }
         (Kind::Github, "member" | "membership" | "team" | "team_add" | "organization")
         | (Kind::Gitlab, "Member Hook") => Event::Shared,
-        _ => Event::Other,
+        (Kind::Github | Kind::Gitlab | Kind::Gitea | Kind::Bitbucket | Kind::List, _) => {
+            Event::Other
+        }
     }
 }
 

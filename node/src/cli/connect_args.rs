@@ -100,3 +100,30 @@ pub enum ConnectCommand {
         which: String,
     },
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use aeterna_forge::Kind;
+    use utoipa::PartialSchema;
+
+    use super::*;
+    use crate::api::connections::{ConnectRequest, Connection};
+
+    #[test]
+    fn every_kind_of_forge_is_documented() {
+        let command = AddForgeArgs::augment_args(clap::Command::new("connect"));
+        let flag = command.get_arguments().find(|flag| flag.get_id() == "kind").unwrap();
+        let places = [
+            ("the help of --kind", flag.get_help().unwrap().to_string()),
+            ("ConnectRequest", serde_json::to_string(&ConnectRequest::schema()).unwrap()),
+            ("Connection", serde_json::to_string(&Connection::schema()).unwrap()),
+            ("docs/forges.md", include_str!("../../../docs/forges.md").to_lowercase()),
+        ];
+        for (place, text) in places {
+            for kind in Kind::ALL {
+                assert!(text.contains(kind.as_str()), "{place} does not name {kind}");
+            }
+        }
+    }
+}

@@ -18,10 +18,7 @@ const CONFIGURATION: &str = "configuration";
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
     #[error("{detail}")]
-    Request {
-        parameter: &'static str,
-        detail: String,
-    },
+    Request { parameter: &'static str, detail: String },
     /// No forge responds at the URL, or it rejects the credential.
     #[error("{url} cannot be connected: {reason}")]
     Forge { url: String, reason: String },
@@ -190,7 +187,10 @@ impl Forges {
                 Kind::of_host(server.host_str().unwrap_or_default())
             }
         };
-        let kinds = known.map_or(vec![Kind::Gitea, Kind::Gitlab, Kind::Github], |kind| vec![kind]);
+        let kinds = match known {
+            Some(kind) => vec![kind],
+            None => Kind::ALL.into_iter().rev().filter(|kind| kind.is_self_hosted()).collect(),
+        };
         let mut addresses = Vec::new();
         for kind in kinds {
             match Address::all(kind, &request.url, self.allow_http) {
