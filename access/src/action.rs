@@ -26,10 +26,10 @@ pub enum Scope {
 }
 
 macro_rules! actions {
-    ($($(#[doc = $text:literal])+ $name:ident: $kind:ident, $scope:ident;)*) => {
+    ($($(#[doc = $text:literal])* $name:ident: $kind:ident, $scope:ident;)*) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         pub enum Action {
-            $($(#[doc = $text])+ $name,)*
+            $($(#[doc = $text])* $name,)*
         }
 
         impl Action {

@@ -7,9 +7,10 @@
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::CryptoProvider;
@@ -29,7 +30,7 @@ type Read = HashMap<(Option<PathBuf>, Option<PathBuf>), (Instant, ClientConfig)>
 /// and those in `file` and `folder`. Changed certificates are used within a minute.
 pub fn client_config(file: Option<&Path>, folder: Option<&Path>) -> Result<ClientConfig, Error> {
     static READ: LazyLock<Mutex<Read>> = LazyLock::new(Mutex::default);
-    let read = || READ.lock().unwrap_or_else(PoisonError::into_inner);
+    let read = || READ.lock();
     let key = (file.map(Path::to_owned), folder.map(Path::to_owned));
     read().retain(|_, (at, _)| at.elapsed() < READ_EVERY);
     if let Some((_, config)) = read().get(&key) {

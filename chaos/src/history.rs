@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader, BufWriter, Write};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use anyhow::{Context, Result};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 /// Microseconds since the start of the run, by a single clock.
@@ -204,7 +204,7 @@ impl History {
 
     /// Adds an entry. If it cannot be written, [`History::finish`] fails.
     pub(crate) fn add(&self, entry: Entry) {
-        let mut kept = self.kept();
+        let mut kept = self.kept.lock();
         let written = serde_json::to_writer(&mut kept.file, &entry)
             .map_err(std::io::Error::from)
             .and_then(|()| kept.file.write_all(b"\n"));
@@ -223,16 +223,12 @@ impl History {
 
     /// Flushes the file, and returns all entries.
     pub(crate) fn finish(&self) -> Result<Vec<Entry>> {
-        let mut kept = self.kept();
+        let mut kept = self.kept.lock();
         let flushed = kept.file.flush();
         match kept.failure.take().map_or(flushed, Err) {
             Ok(()) => Ok(std::mem::take(&mut kept.entries)),
             Err(error) => Err(error).context("cannot write the history"),
         }
-    }
-
-    fn kept(&self) -> MutexGuard<'_, Kept> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

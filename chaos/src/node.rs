@@ -5,13 +5,13 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use nix::mount::{MsFlags, mount};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::http::{Reply, Request};
@@ -64,7 +64,7 @@ impl Node {
 
     /// Starts the node, without waiting until it answers.
     pub(crate) fn start(&self) -> Result<()> {
-        let mut child = self.child();
+        let mut child = self.child.lock();
         if child.is_some() {
             bail!("{} runs already", self.name);
         }
@@ -115,7 +115,7 @@ impl Node {
         if matches!(signal, Signal::SIGKILL | Signal::SIGTERM) {
             self.is_wanted.store(false, Ordering::Release);
         }
-        let child = self.child();
+        let child = self.child.lock();
         let child = child.as_ref().with_context(|| format!("{} does not run", self.name))?;
         let pid = i32::try_from(child.id()).context("a process id over 2^31")?;
         kill(Pid::from_raw(pid), signal).with_context(|| format!("{signal} to {}", self.name))
@@ -124,7 +124,7 @@ impl Node {
     /// Kills the node, and waits for its end.
     pub(crate) fn kill(&self) -> Result<()> {
         self.signal(Signal::SIGKILL)?;
-        let mut child = self.child();
+        let mut child = self.child.lock();
         if let Some(mut child) = child.take() {
             child.wait()?;
         }
@@ -135,7 +135,7 @@ impl Node {
     pub(crate) fn wait(&self, within: Duration) -> Result<Option<ExitStatus>> {
         let until = Instant::now() + within;
         loop {
-            let mut child = self.child();
+            let mut child = self.child.lock();
             let status = match child.as_mut() {
                 Some(child) => child.try_wait()?,
                 None => bail!("{} does not run", self.name),
@@ -154,7 +154,7 @@ impl Node {
 
     /// Returns the exit status if the node has ended unexpectedly. It can then be started again.
     pub(crate) fn unexpected_end(&self) -> Option<String> {
-        let mut child = self.child();
+        let mut child = self.child.lock();
         if !self.is_wanted.load(Ordering::Acquire) {
             return None;
         }
@@ -202,10 +202,6 @@ impl Node {
         let bytes = fs::read(&self.log).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
     }
-
-    fn child(&self) -> MutexGuard<'_, Option<Child>> {
-        self.child.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// Name of the file that fills the disk.
@@ -213,7 +209,7 @@ const FILLER: &str = "filler";
 
 impl Drop for Node {
     fn drop(&mut self) {
-        if let Some(mut child) = self.child().take() {
+        if let Some(mut child) = self.child.lock().take() {
             // The process may have ended already.
             let _ = child.kill();
             let _ = child.wait();

@@ -4,9 +4,10 @@
 //! version. An older map never replaces a newer one.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use thiserror::Error;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
@@ -130,13 +131,13 @@ impl Router {
 
     /// Records that the supervisor has just looked for a newer map.
     pub(crate) fn attend(&self) {
-        *self.attended.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+        *self.attended.lock() = Instant::now();
     }
 
     /// Returns the time since the supervisor last looked for a newer map: fractions of a second, unless the process was
     /// paused, is overloaded or runs no supervisor. The map may be out of date then.
     pub fn unattended_for(&self) -> Duration {
-        self.attended.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
+        self.attended.lock().elapsed()
     }
 
     /// Replaces the map if `map` is newer and belongs to the same cluster. Returns whether it did.
@@ -182,7 +183,7 @@ impl Router {
 
     pub fn plan_search(&self) -> Arc<SearchPlan> {
         let (map, view) = (self.map(), self.membership.peers());
-        let mut planned = self.planned.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut planned = self.planned.lock();
         if let Some(known) = &*planned
             && Arc::ptr_eq(&known.map, &map)
             && Arc::ptr_eq(&known.view, &view)

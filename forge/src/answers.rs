@@ -2,10 +2,11 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aws_lc_rs::digest::{Context, SHA256};
+use parking_lot::Mutex;
 use reqwest::header::HeaderValue;
 use url::Url;
 
@@ -65,7 +66,7 @@ pub(crate) fn key(url: &Url, login: Option<&Login>) -> Key {
 
 impl Answers {
     pub(crate) fn find(&self, key: &Key) -> Option<Answer> {
-        let mut kept = self.lock();
+        let mut kept = self.0.lock();
         let answer = kept.all.get_mut(key)?;
         answer.used = Instant::now();
         let body = zstd::bulk::decompress(&answer.body, answer.length).ok()?;
@@ -75,7 +76,7 @@ impl Answers {
     /// Replaces the cached response for this key. If the cache is full, the response is not stored.
     pub(crate) fn keep(&self, key: Key, Answer { tag, links, body }: Answer) {
         let Ok(compressed) = zstd::bulk::compress(&body, LEVEL) else { return };
-        let mut kept = self.lock();
+        let mut kept = self.0.lock();
         kept.remove(&key);
         if kept.bytes + compressed.len() > MAX_BYTES {
             let unused = kept.all.iter().filter(|(_, answer)| answer.used.elapsed() > UNUSED);
@@ -89,10 +90,6 @@ impl Answers {
             kept.all.insert(key, Compressed { tag, links, body: compressed, length, used });
         }
     }
-
-    fn lock(&self) -> MutexGuard<'_, Kept> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Kept {
@@ -105,7 +102,10 @@ impl Kept {
 
 impl fmt::Debug for Answers {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Answers").field("bytes", &self.lock().bytes).finish_non_exhaustive()
+        formatter
+            .debug_struct("Answers")
+            .field("bytes", &self.0.lock().bytes)
+            .finish_non_exhaustive()
     }
 }
 
@@ -136,10 +136,10 @@ mod tests {
         let first = page().await;
         assert_eq!(names(&first), ["acme/app"]);
         assert_eq!(page().await, first);
-        *server.answers.lock().unwrap() = &[(LIST, 200, OTHER)];
+        *server.answers.0.lock().unwrap() = &[(LIST, 200, OTHER)];
         assert_eq!(names(&page().await), ["acme/shop"]);
         assert_eq!(names(&page().await), ["acme/shop"]);
-        assert_eq!(*server.statuses.lock().unwrap(), [200, 304, 200, 304]);
+        assert_eq!(*server.statuses.0.lock().unwrap(), [200, 304, 200, 304]);
     }
 
     #[test]

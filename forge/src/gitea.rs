@@ -1,10 +1,10 @@
 //! Gitea and Forgejo.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Mutex, PoisonError};
 
 use aeterna_access::token::Secret;
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
 use url::Url;
@@ -146,7 +146,7 @@ impl Gitea {
     }
 
     async fn id_of(&self, owner: &str) -> Result<u64, ForgeError> {
-        let known = || self.owner_id.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = || self.owner_id.lock();
         let found = *known();
         if let Some(found) = found {
             return Ok(found);

@@ -1,10 +1,11 @@
 //! GitHub, in the cloud and as GitHub Enterprise Server.
 
 use std::collections::HashSet;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 use aeterna_access::token::Secret;
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
 use url::Url;
@@ -155,7 +156,7 @@ impl Github {
                 (part.entries, part.next.map(|next| format!("{PUBLIC}{next}")))
             }
         };
-        let mut listed = self.listed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listed = self.listed.lock();
         let is_theirs = |one: &Repository| {
             let of = one.full_name.split_once('/').map(|(of, _)| of);
             of.is_some_and(|of| of.eq_ignore_ascii_case(owner))

@@ -1,8 +1,8 @@
 //! Cache of team and organisation members, which many repositories share.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde::Deserialize;
 
 use super::error::ForgeError;
@@ -35,7 +35,7 @@ impl Members {
         size: (&str, &str),
     ) -> Result<BTreeSet<String>, ForgeError> {
         let key = path.join("/");
-        let known = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = || self.0.lock();
         let found = known().get(&key).cloned();
         if let Some(found) = found {
             return Ok(found);

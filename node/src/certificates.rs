@@ -2,9 +2,10 @@
 //! warnings.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::gauge::ConstGauge;
@@ -77,10 +78,6 @@ pub fn now() -> u64 {
 
 static IN_USE: Mutex<BTreeMap<Purpose, Validity>> = Mutex::new(BTreeMap::new());
 
-fn in_use() -> MutexGuard<'static, BTreeMap<Purpose, Validity>> {
-    IN_USE.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Records the certificate that is now in use. An unreadable validity is only logged.
 pub fn note(
     purpose: Purpose,
@@ -88,7 +85,7 @@ pub fn note(
     provider: &Arc<CryptoProvider>,
 ) {
     match certificate.map(|certificate| Validity::of(certificate, provider)) {
-        Some(Ok(validity)) => _ = in_use().insert(purpose, validity),
+        Some(Ok(validity)) => _ = IN_USE.lock().insert(purpose, validity),
         Some(Err(error)) => {
             tracing::warn!(%error, ?purpose, "cannot read until when the certificate is valid");
         }
@@ -99,7 +96,7 @@ pub fn note(
 /// Returns a warning for each certificate that has expired or will soon.
 pub fn warnings() -> Vec<String> {
     let now = now();
-    let late = in_use().clone().into_iter().filter(|(_, validity)| validity.left(now) < LATE);
+    let late = IN_USE.lock().clone().into_iter().filter(|(_, validity)| validity.left(now) < LATE);
     late.map(|(purpose, validity)| {
         let (of, settings) = match purpose {
             Purpose::Http => ("the HTTP API", "`http.tls_certificate`"),
@@ -132,7 +129,7 @@ struct Certificates;
 
 impl Collector for Certificates {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), std::fmt::Error> {
-        let (known, now) = (in_use().clone(), now());
+        let (known, now) = (IN_USE.lock().clone(), now());
         if known.is_empty() {
             return Ok(());
         }

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::name::NodeName;
@@ -13,6 +13,7 @@ use aeterna_proto::node_server::Node;
 use aeterna_proto::{self as proto};
 use axum::Router;
 use futures_util::{Stream, StreamExt, stream};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tonic::{Code, Request, Response, Status};
 
@@ -48,7 +49,7 @@ struct MayResume {
 
 impl MayResume {
     fn new(searches: &Searches, key: (NodeName, u64), more: mpsc::Sender<()>) -> Self {
-        let all = &mut *searches.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = &mut *searches.lock();
         all.insert(key.clone(), more);
         Self { searches: Arc::clone(searches), key }
     }
@@ -56,7 +57,7 @@ impl MayResume {
 
 impl Drop for MayResume {
     fn drop(&mut self) {
-        self.searches.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.key);
+        self.searches.lock().remove(&self.key);
     }
 }
 
@@ -158,7 +159,7 @@ impl Node for NodeService {
         request: Request<proto::ResumeRequest>,
     ) -> Result<Response<proto::ResumeResponse>, Status> {
         let key = (calling_node(&request)?, request.get_ref().search);
-        let all = self.searches.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.searches.lock();
         let more = all.get(&key).ok_or_else(|| Status::not_found("no such search has paused"))?;
         // If the channel is full, the search has been resumed already.
         let _ = more.try_send(());

@@ -1,8 +1,10 @@
 //! The state of a node that is still opening. In a cluster it may wait for cold storage and the
 //! database.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use crate::stop::Stop;
 
@@ -21,7 +23,7 @@ impl Starting {
 
     /// Records the reason for waiting, for the log and the readiness probe.
     pub fn waits_for(&self, what: String) {
-        let mut waits_for = self.waits_for.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waits_for = self.waits_for.lock();
         // Callers repeat the reason on each attempt; it is logged once.
         if waits_for.as_ref() != Some(&what) {
             tracing::warn!("waiting for {what}");
@@ -30,14 +32,14 @@ impl Starting {
     }
 
     pub fn goes_on(&self) {
-        let mut waits_for = self.waits_for.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waits_for = self.waits_for.lock();
         if let Some(what) = waits_for.take() {
             tracing::info!("finished waiting for {what}");
         }
     }
 
     pub fn reason(&self) -> String {
-        let waits_for = self.waits_for.lock().unwrap_or_else(PoisonError::into_inner);
+        let waits_for = self.waits_for.lock();
         match &*waits_for {
             _ if self.stop.asked.is_cancelled() => "the server is stopping".to_owned(),
             Some(what) => format!("the node starts, and waits for {what}"),

@@ -8,14 +8,28 @@ use time::format_description::well_known::Rfc3339;
 /// The first fault in an audit chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BrokenChain {
-    Missing { expected: u64, found: u64 },
-    Changed { sequence: u64 },
+    Missing {
+        expected: u64,
+        found: u64,
+    },
+    Changed {
+        sequence: u64,
+    },
     /// A record was replaced by another one whose hash is right.
-    Replaced { previous: u64, sequence: u64 },
+    Replaced {
+        previous: u64,
+        sequence: u64,
+    },
     /// The newest records were removed, replaced or added.
-    End { written: u64, found: u64 },
+    End {
+        written: u64,
+        found: u64,
+    },
     /// A value of a record has the wrong type or is not text.
-    Unreadable { sequence: u64, value: String },
+    Unreadable {
+        sequence: u64,
+        value: String,
+    },
     /// The stored ends of the chain are unreadable or contradict each other.
     Ends,
 }

@@ -1,9 +1,10 @@
 //! Requests to services that exchange a long-lived secret for a token.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, OnceLock};
+use std::sync::OnceLock;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use reqwest::redirect::Policy;
 use reqwest::{Client, RequestBuilder, StatusCode};
 use serde::de::DeserializeOwned;
@@ -75,13 +76,13 @@ impl Exchange {
 
     /// Returns a cached token unless it is about to expire.
     pub(super) fn known(&self, key: &(Uuid, String)) -> Option<Secret> {
-        let tokens = self.tokens.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let tokens = self.tokens.lock();
         let token = tokens.get(key)?;
         (token.until > OffsetDateTime::now_utc()).then(|| token.secret.clone())
     }
 
     pub(super) fn keep(&self, key: (Uuid, String), token: Token) {
-        let mut tokens = self.tokens.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut tokens = self.tokens.lock();
         if tokens.len() >= MAX_TOKENS {
             let now = OffsetDateTime::now_utc();
             tokens.retain(|_, token| token.until > now);

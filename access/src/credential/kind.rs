@@ -108,10 +108,7 @@ pub enum Kind {
         known_hosts: Option<String>,
     },
     /// A GitHub App; the secret is its private key, which is exchanged for tokens that last an hour.
-    GithubApp {
-        app_id: u64,
-        api_url: Url,
-    },
+    GithubApp { app_id: u64, api_url: Url },
     /// OAuth 2.0; the secret is a refresh token, which is exchanged for access tokens.
     OAuth {
         token_url: Url,

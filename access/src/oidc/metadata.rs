@@ -1,10 +1,11 @@
 //! Cache of the provider's metadata: its endpoints and public keys.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use jsonwebtoken::jwk::{Jwk, JwkSet, KeyAlgorithm, PublicKeyUse};
 use jsonwebtoken::{AlgorithmFamily, DecodingKey, Header};
+use parking_lot::RwLock;
 use serde::Deserialize;
 use tokio::sync::{Mutex, MutexGuard};
 use url::Url;
@@ -92,7 +93,7 @@ impl MetadataCache {
     }
 
     fn cached(&self) -> Option<Arc<Metadata>> {
-        self.newest.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.newest.read().clone()
     }
 
     /// Fetches metadata newer than `old`, unless another request has done so or the last fetch was too recent.
@@ -119,7 +120,7 @@ impl MetadataCache {
         match (self.fetch().await, cached) {
             (Ok(fetched), _) => {
                 let fetched = Arc::new(fetched);
-                let mut newest = self.newest.write().unwrap_or_else(PoisonError::into_inner);
+                let mut newest = self.newest.write();
                 *newest = Some(fetched.clone());
                 Ok(fetched)
             }

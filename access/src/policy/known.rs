@@ -1,7 +1,9 @@
 //! Cache of policy evaluations by caller.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::class::{Class, View};
 use super::entities::Principal;
@@ -78,19 +80,15 @@ impl KnownCaller {
         key: Key,
         judge: impl FnOnce() -> Result<Verdict, PolicyError>,
     ) -> Result<Verdict, PolicyError> {
-        if let Some(verdict) = self.verdicts().get(&key) {
+        if let Some(verdict) = self.verdicts.lock().get(&key) {
             return Ok(verdict.clone());
         }
         let verdict = judge()?;
-        let mut known = self.verdicts();
+        let mut known = self.verdicts.lock();
         if known.len() >= MAX_VERDICTS {
             known.clear();
         }
         known.insert(key, verdict.clone());
         Ok(verdict)
-    }
-
-    fn verdicts(&self) -> MutexGuard<'_, HashMap<Key, Verdict>> {
-        self.verdicts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

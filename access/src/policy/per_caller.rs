@@ -1,7 +1,8 @@
 //! Cache with one value per caller.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::caller::Caller;
 
@@ -15,21 +16,17 @@ impl<B: PartialEq, V: Clone> PerCaller<B, V> {
     /// Returns the cached value if it has the same basis, or computes it with `find`.
     pub fn get(&self, caller: &Caller, basis: B, find: impl FnOnce(&Caller, &B) -> V) -> V {
         let caller = caller.clone().in_request("");
-        if let Some((_, value)) = self.lock().get(&caller).filter(|(known, _)| *known == basis) {
+        if let Some((_, value)) = self.0.lock().get(&caller).filter(|(known, _)| *known == basis) {
             return value.clone();
         }
         let value = find(&caller, &basis);
-        let mut all = self.lock();
+        let mut all = self.0.lock();
         if all.len() >= MAX_CALLERS {
             // Dropped values are computed again at the next request of their caller.
             all.clear();
         }
         all.insert(caller, (basis, value.clone()));
         value
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Caller, (B, V)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::seal::Rejection;
 
@@ -66,7 +67,7 @@ impl Counting {
 
     /// Returns the addresses of the last minute.
     fn clocks_off(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Instant>> {
-        let mut clocks_off = self.clocks_off.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clocks_off = self.clocks_off.lock();
         clocks_off.retain(|_, at| at.elapsed() < CLOCK_MEMORY);
         clocks_off
     }
@@ -131,7 +132,7 @@ pub(super) struct Seldom(Mutex<Option<Instant>>);
 impl Seldom {
     /// Returns whether a message is due, and records it.
     pub fn now(&self) -> bool {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         let due = last.is_none_or(|last| last.elapsed() >= LOG_EVERY);
         if due {
             *last = Some(Instant::now());

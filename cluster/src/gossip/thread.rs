@@ -5,8 +5,8 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::{oneshot, watch};
 
@@ -48,11 +48,11 @@ impl GossipThread {
 
     /// Starts to drop all tasks, without waiting for the end.
     pub fn stop(&self) {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner).take();
+        self.running.lock().take();
     }
 
     pub fn is_stopped(&self) -> bool {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner).is_none()
+        self.running.lock().is_none()
     }
 
     /// Waits until all tasks are dropped and their sockets are closed.

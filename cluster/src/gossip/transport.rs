@@ -2,13 +2,14 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use anyhow::Context;
 use async_trait::async_trait;
 use chitchat::ChitchatEnvelope;
 use chitchat::transport::{RecvOutcome, SendOutcome, Socket, Transport};
+use parking_lot::Mutex;
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
@@ -40,17 +41,17 @@ impl Seals {
 
     pub fn replace(&self, keys: &ClusterKeys) -> Result<(), SealError> {
         let sealer = Sealer::new(&keys.current, self.cluster)?;
-        *self.sealer.lock().unwrap_or_else(PoisonError::into_inner) = sealer;
-        self.opener.lock().unwrap_or_else(PoisonError::into_inner).replace_keys(keys);
+        *self.sealer.lock() = sealer;
+        self.opener.lock().replace_keys(keys);
         Ok(())
     }
 
     fn seal(&self, message: &[u8]) -> Result<Vec<Vec<u8>>, SealError> {
-        self.sealer.lock().unwrap_or_else(PoisonError::into_inner).seal(message, now_ms())
+        self.sealer.lock().seal(message, now_ms())
     }
 
     fn open(&self, packet: &[u8]) -> Result<Option<Vec<u8>>, Rejection> {
-        self.opener.lock().unwrap_or_else(PoisonError::into_inner).open(packet, now_ms())
+        self.opener.lock().open(packet, now_ms())
     }
 }
 
@@ -84,7 +85,7 @@ impl SealedTransport {
 #[async_trait]
 impl Transport for SealedTransport {
     async fn open(&self, _: SocketAddr) -> anyhow::Result<Box<dyn Socket>> {
-        let socket = self.socket.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let socket = self.socket.lock().take();
         Ok(Box::new(socket.context("the socket for gossip is in use")?))
     }
 }

@@ -1,11 +1,12 @@
 //! Accepts only calls from nodes of this cluster that have its key and address this node.
 
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use thiserror::Error;
 use tokio::time::Instant;
 use tonic::Status;
@@ -153,7 +154,7 @@ impl Guard {
     }
 
     fn log(&self, reason: Refusal, method: &str) {
-        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = self.logged.lock();
         logged.refused += 1;
         if logged.at.is_some_and(|at| at.elapsed() < LOG_INTERVAL) {
             return;

@@ -13,10 +13,11 @@ mod tls;
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use aeterna_proto::node_client::NodeClient as GeneratedClient;
+use parking_lot::{Mutex, RwLock};
 use thiserror::Error;
 use tonic::transport::Channel;
 use uuid::Uuid;
@@ -135,7 +136,7 @@ impl Peers {
     /// [`PeersError::Tls`]; the old certificates stay in use.
     pub fn renew_tls(&self, tls: PeerTls) -> Result<(), PeersError> {
         check(&tls)?;
-        let mut channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut channels = self.channels.lock();
         channels.tls = Some(tls);
         channels.by_address.clear();
         Ok(())
@@ -158,14 +159,14 @@ impl Peers {
     }
 
     pub fn set_addresses(&self, addresses: BTreeMap<NodeName, String>) {
-        let mut known = self.addresses.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.addresses.write();
         if *known != addresses {
             *known = addresses;
         }
     }
 
     pub fn address(&self, name: &NodeName) -> Option<String> {
-        self.addresses.read().unwrap_or_else(PoisonError::into_inner).get(name).cloned()
+        self.addresses.read().get(name).cloned()
     }
 
     fn client(
@@ -181,7 +182,7 @@ impl Peers {
     }
 
     fn channel(&self, address: &str, purpose: Purpose) -> Result<Channel, PeersError> {
-        let mut channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut channels = self.channels.lock();
         channels.uses += 1;
         let now = channels.uses;
         let key = (address.to_owned(), purpose);

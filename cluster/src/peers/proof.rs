@@ -14,9 +14,9 @@
 use std::collections::{HashMap, VecDeque};
 use std::fmt::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use aws_lc_rs::{hmac, rand};
+use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::PeersError;
@@ -113,7 +113,7 @@ impl Verifier {
         if proof.sent_ms.abs_diff(now_ms) > MAX_SKEW_MS {
             return Err(Refusal::Clock);
         }
-        let mut sessions = self.sessions.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sessions = self.sessions.lock();
         match sessions.of((proof.key, proof.session)).come(proof.counter) {
             true => Ok(()),
             false => Err(Refusal::Replayed),

@@ -1,8 +1,9 @@
 //! Records the supervisor's current steps and recent failures, for the cluster's status.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
+
+use parking_lot::Mutex;
 
 use crate::name::ShardId;
 
@@ -50,12 +51,8 @@ struct Inner {
 }
 
 impl Activity {
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn begin(&self, shard: ShardId, step: Step) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let before = inner.doing.get(&shard).filter(|doing| doing.step == step);
         let failures = before.map_or(0, |doing| doing.failures);
         let since = before.map_or_else(SystemTime::now, |doing| doing.since);
@@ -63,11 +60,11 @@ impl Activity {
     }
 
     pub fn end(&self, shard: ShardId) {
-        self.lock().doing.remove(&shard);
+        self.inner.lock().doing.remove(&shard);
     }
 
     pub fn fail(&self, shard: ShardId, error: &str) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let Some(doing) = inner.doing.get_mut(&shard) else { return };
         doing.failures = doing.failures.saturating_add(1);
         let what = format!("shard {shard}, {:?}: {error}", doing.step);
@@ -75,15 +72,15 @@ impl Activity {
     }
 
     pub fn note(&self, what: &str) {
-        self.lock().note(what);
+        self.inner.lock().note(what);
     }
 
     pub fn set_leads(&self, leads: bool) {
-        self.lock().leads = leads;
+        self.inner.lock().leads = leads;
     }
 
     pub fn status(&self) -> SupervisorStatus {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         let failures = inner.failures.iter().rev().cloned().collect();
         SupervisorStatus { doing: inner.doing.clone(), failures, leads: inner.leads }
     }

@@ -1,9 +1,10 @@
 //! Implements the supervisor's traits for the Raft group and the gossip.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::view::{PeerView, PeersView, RaftView};
@@ -132,7 +133,7 @@ fn electorate(known: &KnownVoters) -> Electorate {
 impl MembershipApi for GossipAdapter {
     fn peers(&self) -> Arc<PeersView> {
         let of = Arc::clone(&self.peers.borrow());
-        let mut made = self.made.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut made = self.made.lock();
         if let Some(made) = &*made
             && Arc::ptr_eq(&made.of, &of)
         {

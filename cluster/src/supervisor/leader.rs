@@ -4,9 +4,10 @@
 //! run in a separate task, one at a time, because a node that receives the log slowly must not leave shards without an
 //! owner.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
@@ -54,7 +55,7 @@ impl Leader {
 
     /// Returns the actions that the current state needs. They may be carried out only once leadership is confirmed.
     fn decide(&self, start: Instant, is_confirmed: bool) -> Vec<Action> {
-        let mut memory = self.memory.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut memory = self.memory.lock();
         let map = Arc::clone(&self.consensus.watch_map().borrow());
         let (peers, raft) = (self.membership.peers(), self.consensus.status());
         let now = start.elapsed();

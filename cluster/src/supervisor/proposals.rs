@@ -1,8 +1,9 @@
 //! Sends commands for the shard map from any node to the leader of the Raft group.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{ConsensusApi, MembershipApi, PeerApi, ProposeFailure, Proposed};
@@ -135,10 +136,10 @@ impl Proposals {
     }
 
     fn known(&self) -> Option<RaftNode> {
-        self.leader.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.leader.lock().clone()
     }
 
     fn set_known(&self, leader: Option<RaftNode>) {
-        *self.leader.lock().unwrap_or_else(PoisonError::into_inner) = leader;
+        *self.leader.lock() = leader;
     }
 }

@@ -1,7 +1,6 @@
 //! Rebalances shards on request, and previews the effect.
 
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -78,7 +77,7 @@ impl Supervisor {
     }
 
     fn with_situation<T>(&self, think: impl FnOnce(&Situation) -> T) -> T {
-        let mut memory = self.memory().lock().unwrap_or_else(PoisonError::into_inner);
+        let mut memory = self.memory().lock();
         let (map, peers) = (self.router().map(), self.membership().peers());
         // The user may have seen these sizes in the list of shards before the leader's loop has read them.
         memory.learn_sizes(&map, &peers);

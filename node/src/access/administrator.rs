@@ -3,10 +3,10 @@
 use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use aeterna_access::token::AdministratorToken;
+use parking_lot::Mutex;
 
 use super::AccessError;
 
@@ -55,7 +55,7 @@ impl AdministratorFile {
 
     /// Returns the current token of the file; `None` if it has no valid one.
     pub fn token(&self) -> Option<AdministratorToken> {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         let file = fs::metadata(&self.path).ok().as_ref().and_then(Version::of);
         if file.is_none() || file != known.file {
             let token = read(&self.path);

@@ -2,10 +2,11 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::{Caller, SignIn};
+use parking_lot::Mutex;
 
 use crate::config::Config;
 
@@ -87,7 +88,7 @@ impl Limits {
         let of = |principal| Consumer { tenant: caller.tenant.clone(), principal };
         let consumers =
             [(of(Some(caller.principal.clone())), self.principal), (of(None), self.tenant)];
-        let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut used = self.used.lock();
         for (consumer, allowance) in &consumers {
             if let Some(usage) = used.get(consumer) {
                 let exceeded = |(kind, limit, retry_after)| {

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::policy::{PolicyError, PolicyEvaluator};
 use aeterna_repo::catalog::{Catalog, CatalogError, PolicyVersion};
+use parking_lot::{Mutex, RwLock};
 
 use super::Access;
 use super::documents::is_of_many;
@@ -85,20 +86,19 @@ impl Policies {
     }
 
     pub fn now(&self) -> Arc<PolicyEvaluator> {
-        Arc::clone(&self.now.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.now.read())
     }
 
     /// Returns the version in force; 0 for the built-in policies, `None` for those from files.
     pub fn version(&self) -> Option<u64> {
-        matches!(self.source, Source::Catalog)
-            .then(|| *self.version.lock().unwrap_or_else(PoisonError::into_inner))
+        matches!(self.source, Source::Catalog).then(|| *self.version.lock())
     }
 
     fn set(&self, version: u64, policies: Arc<PolicyEvaluator>) {
-        let mut known = self.version.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.version.lock();
         if matches!(self.source, Source::Path(_)) || version >= *known {
             *known = version;
-            *self.now.write().unwrap_or_else(PoisonError::into_inner) = policies;
+            *self.now.write() = policies;
         }
     }
 
@@ -132,7 +132,7 @@ impl Policies {
         if !is_of_many(newest) {
             return true;
         }
-        let mut unsettled = self.unsettled.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unsettled = self.unsettled.lock();
         if unsettled.0 != newest.version {
             *unsettled = (newest.version, Instant::now());
         }

@@ -1,10 +1,11 @@
 //! Read permissions that forges define for their private repositories.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use aeterna_access::{Caller, SignIn};
 use aeterna_index::RepositoryId;
 use aeterna_repo::catalog::{Catalog, CatalogError, Readers, ReadersVersion};
+use parking_lot::RwLock;
 
 pub struct ForgeReaders(RwLock<State>);
 
@@ -22,14 +23,14 @@ impl ForgeReaders {
     }
 
     pub fn now(&self) -> Option<Arc<Readers>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).now.clone()
+        self.0.read().now.clone()
     }
 
     /// Reads the permissions again if their version has changed. After an error, the old ones
     /// remain.
     pub async fn refresh(&self, catalog: &Catalog) -> Result<(), CatalogError> {
         let version = catalog.readers_version().await?;
-        let before = self.0.read().unwrap_or_else(PoisonError::into_inner).version;
+        let before = self.0.read().version;
         if before == version {
             return Ok(());
         }
@@ -45,7 +46,7 @@ impl ForgeReaders {
             Some(_) => Some(Arc::new(catalog.readers().await?)),
             None => None,
         };
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = State { version, now };
+        *self.0.write() = State { version, now };
         Ok(())
     }
 }

@@ -3,8 +3,9 @@
 
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 /// How long a confirmed credential is accepted without another query. Revoking a token waits for
 /// this time, after which no node accepts it.
@@ -25,7 +26,7 @@ impl<K, V> Default for Remembered<K, V> {
 impl<K: Eq + Hash, V: Clone> Remembered<K, V> {
     /// Remembers a credential if there is room. `asked` is the time before the catalog was queried.
     pub fn keep(&self, key: K, value: V, asked: Instant) {
-        let mut all = self.lock();
+        let mut all = self.0.lock();
         if all.len() >= MAX_REMEMBERED {
             all.retain(|_, (_, at)| at.elapsed() < GRACE);
         }
@@ -46,15 +47,11 @@ impl<K: Eq + Hash, V: Clone> Remembered<K, V> {
     }
 
     fn known_for(&self, key: &K, longest: Duration) -> Option<V> {
-        let all = self.lock();
+        let all = self.0.lock();
         all.get(key).filter(|(_, at)| at.elapsed() < longest).map(|(value, _)| value.clone())
     }
 
     pub fn forget(&self, key: &K) {
-        self.lock().remove(key);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<K, (V, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().remove(key);
     }
 }

@@ -1,11 +1,11 @@
 //! `aeterna code-search storage`.
 
 use std::io::{self, IsTerminal, Write};
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use aeterna_repo::cold_storage::{Audit, AuditProgress, ColdStorage, ColdStorageConfig, Depth};
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
 use serde::Serialize;
 
 use super::args::{ConfigArgs, StorageArgs, StorageCommand};
@@ -102,7 +102,7 @@ impl Shown {
             bar.set_message(message);
             return;
         }
-        let mut last = self.line.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut last = self.line.lock();
         if last.elapsed() >= LINE_EVERY {
             *last = Instant::now();
             eprintln!("{} of {} shards and mirrors; {message}", now.done, now.total);

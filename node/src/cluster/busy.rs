@@ -2,10 +2,10 @@
 //! time that they named.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use aeterna_cluster::name::NodeName;
+use parking_lot::Mutex;
 
 #[derive(Debug, Default)]
 pub struct Busy(Mutex<HashMap<NodeName, Instant>>);
@@ -13,19 +13,15 @@ pub struct Busy(Mutex<HashMap<NodeName, Instant>>);
 impl Busy {
     /// Records that a node asked for a pause of `again_after`.
     pub fn says(&self, node: &NodeName, again_after: Duration) {
-        let mut until = self.until();
+        let mut until = self.0.lock();
         until.retain(|_, until| *until > Instant::now());
         until.insert(node.clone(), Instant::now() + again_after);
     }
 
     /// Returns the rest of a node's pause.
     pub fn left(&self, node: &NodeName) -> Option<Duration> {
-        let left = self.until().get(node)?.saturating_duration_since(Instant::now());
+        let left = self.0.lock().get(node)?.saturating_duration_since(Instant::now());
         (!left.is_zero()).then_some(left)
-    }
-
-    fn until(&self) -> MutexGuard<'_, HashMap<NodeName, Instant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

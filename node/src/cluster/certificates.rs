@@ -3,12 +3,13 @@
 //! a renewal, are ignored.
 
 use std::io;
-use std::sync::{Arc, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use aeterna_cluster::peers::{PeerTls, Peers};
 use futures_util::Stream;
 use futures_util::StreamExt;
+use parking_lot::RwLock;
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{sleep, timeout};
@@ -46,7 +47,7 @@ impl NodeCertificates {
     }
 
     fn acceptor(&self) -> TlsAcceptor {
-        self.current.read().unwrap_or_else(PoisonError::into_inner).1.clone()
+        self.current.read().1.clone()
     }
 
     fn refresh(
@@ -55,7 +56,7 @@ impl NodeCertificates {
         peers: &Peers,
     ) -> Result<(), String> {
         let Some(tls) = read.map_err(|error| error.to_string())? else { return Ok(()) };
-        if self.current.read().unwrap_or_else(PoisonError::into_inner).0 == tls {
+        if self.current.read().0 == tls {
             return Ok(());
         }
         let parsed = Parsed::of(&tls)?;
@@ -65,7 +66,7 @@ impl NodeCertificates {
         let acceptor = parsed.acceptor().map_err(|error| error.to_string())?;
         peers.renew_tls(tls.clone()).map_err(|error| error.to_string())?;
         parsed.note();
-        *self.current.write().unwrap_or_else(PoisonError::into_inner) = (tls, acceptor);
+        *self.current.write() = (tls, acceptor);
         tracing::info!("loaded the new certificate for calls between nodes");
         Ok(())
     }

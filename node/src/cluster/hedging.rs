@@ -5,8 +5,9 @@
 //! nodes of the same search have: an expensive search is slow everywhere. Hedged calls are limited
 //! to a share of all calls.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 /// Number of recent answers from which the bound is derived.
 const RECENT: usize = 256;
@@ -43,12 +44,12 @@ impl Hedging {
 
     /// Records a call, which adds to the budget.
     pub fn asked(&self) {
-        let mut known = self.known();
+        let mut known = self.known.lock();
         known.allowed = (known.allowed + self.share).min(BURST);
     }
 
     pub fn answered_after(&self, elapsed: Duration) {
-        let mut known = self.known();
+        let mut known = self.known.lock();
         if known.recent.len() < RECENT {
             known.recent.push(elapsed);
         } else {
@@ -63,7 +64,7 @@ impl Hedging {
         if self.share == 0.0 {
             return None;
         }
-        let mut recent = self.known().recent.clone();
+        let mut recent = self.known.lock().recent.clone();
         if recent.is_empty() {
             return Some(self.least);
         }
@@ -74,16 +75,12 @@ impl Hedging {
 
     /// Takes so many calls from the budget, if they are allowed.
     pub fn take(&self, calls: usize) -> bool {
-        let mut known = self.known();
+        let mut known = self.known.lock();
         let is_allowed = known.allowed >= calls as f64;
         if is_allowed {
             known.allowed -= calls as f64;
         }
         is_allowed
-    }
-
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

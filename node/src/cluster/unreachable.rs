@@ -2,13 +2,13 @@
 //! Searches lack their shards, which no other check would explain.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use aeterna_cluster::consensus::RaftNode;
 use aeterna_cluster::name::NodeName;
 use aeterna_cluster::supervisor::PeerApi;
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 
 use super::Cluster;
 
@@ -24,12 +24,8 @@ const FAILURES: u32 = 2;
 pub struct Unreachable(Mutex<BTreeMap<NodeName, (u32, String)>>);
 
 impl Unreachable {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeName, (u32, String)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn note(&self, node: NodeName, failure: Option<String>) {
-        let mut failed = self.lock();
+        let mut failed = self.0.lock();
         match failure {
             None => _ = failed.remove(&node),
             Some(why) => {
@@ -48,7 +44,7 @@ impl Cluster {
             tokio::time::sleep(CALL_EVERY).await;
             let peers = self.peers();
             let is_there = |name: &NodeName| peers.get(name).is_some_and(|peer| peer.alive());
-            self.unreachable.lock().retain(|name, _| is_there(name));
+            self.unreachable.0.lock().retain(|name, _| is_there(name));
             let others = || {
                 let alive = peers.iter().filter(|(name, peer)| **name != self.name && peer.alive());
                 alive.map(|(name, peer)| RaftNode {
@@ -75,7 +71,7 @@ impl Cluster {
 
     pub(super) fn unreachable(&self) -> Vec<(NodeName, String)> {
         let peers = self.peers();
-        let failed = self.unreachable.lock();
+        let failed = self.unreachable.0.lock();
         let told = failed.iter().filter(|(name, (failures, _))| {
             let is_there =
                 peers.get(*name).is_some_and(|peer| peer.alive() && !peer.facts.draining);

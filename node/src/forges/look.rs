@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
@@ -316,11 +315,7 @@ impl Forges {
     }
 
     fn forget_readers(&self, connection: Uuid) {
-        self.known_readers().retain(|(of, _), _| *of != connection);
-    }
-
-    fn known_readers(&self) -> MutexGuard<'_, KnownReaders> {
-        self.readers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.readers.lock().retain(|(of, _), _| *of != connection);
     }
 }
 
@@ -471,13 +466,13 @@ impl<'a> Told<'a> {
             false => Duration::ZERO,
         };
         let key = (self.connection.id, listed.id.clone());
-        let known = self.forges.known_readers().get(&key).cloned();
+        let known = self.forges.readers.lock().get(&key).cloned();
         if let Some((_, readers)) = known.filter(|(asked, _)| asked.elapsed() < lasts) {
             return Ok(readers);
         }
         let readers = self.forge.readers(listed).await?;
         self.is_silent.store(false, Ordering::Relaxed);
-        self.forges.known_readers().insert(key, (Instant::now(), readers.clone()));
+        self.forges.readers.lock().insert(key, (Instant::now(), readers.clone()));
         Ok(readers)
     }
 }

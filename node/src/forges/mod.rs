@@ -14,7 +14,7 @@ mod missing;
 mod names;
 mod texts;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::token::Secret;
@@ -24,6 +24,7 @@ use aeterna_forge::webhook::{Event, Message};
 use aeterna_index::RepositoryId;
 use aeterna_repo::catalog::{Connection, JobKind};
 use aeterna_repo::{ManagerError, RepoManager};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;

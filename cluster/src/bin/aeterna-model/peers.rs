@@ -1,7 +1,7 @@
 //! Simulates the network and the gossip of the model.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{Consensus, RaftId, RaftNode, RaftTransport, TransportError};
@@ -12,6 +12,7 @@ use aeterna_cluster::supervisor::{
     Held, HeldState, HostError, MembershipApi, PeerApi, PeerFailure, Proposed, ShardHost,
 };
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 /// One-way latency, as within a data centre.
@@ -24,12 +25,12 @@ pub struct Net {
 
 impl Net {
     pub fn listen(&self, name: NodeName, consensus: Arc<Consensus>) {
-        let mut listeners = self.listeners.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listeners = self.listeners.lock();
         listeners.insert(name, consensus);
     }
 
     fn at(&self, name: &NodeName) -> Option<Arc<Consensus>> {
-        self.listeners.lock().unwrap_or_else(PoisonError::into_inner).get(name).cloned()
+        self.listeners.lock().get(name).cloned()
     }
 }
 
@@ -98,13 +99,13 @@ pub struct Seen(Mutex<Arc<PeersView>>);
 
 impl Seen {
     pub fn set(&self, view: PeersView) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(view);
+        *self.0.lock() = Arc::new(view);
     }
 }
 
 impl MembershipApi for Seen {
     fn peers(&self) -> Arc<PeersView> {
-        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.0.lock())
     }
 }
 
@@ -112,26 +113,20 @@ impl MembershipApi for Seen {
 #[derive(Default)]
 pub struct Hollow(Mutex<BTreeMap<ShardId, Epoch>>);
 
-impl Hollow {
-    fn held_shards(&self) -> std::sync::MutexGuard<'_, BTreeMap<ShardId, Epoch>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 #[async_trait]
 impl ShardHost for Hollow {
     async fn activate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
-        self.held_shards().insert(shard, epoch);
+        self.0.lock().insert(shard, epoch);
         Ok(())
     }
 
     async fn release(&self, shard: ShardId, _: bool) -> Result<(), HostError> {
-        self.held_shards().remove(&shard);
+        self.0.lock().remove(&shard);
         Ok(())
     }
 
     fn held(&self) -> Vec<Held> {
-        let held = self.held_shards().clone().into_iter();
+        let held = self.0.lock().clone().into_iter();
         held.map(|(shard, epoch)| Held { shard, epoch, state: HeldState::Serving, bytes: 0 })
             .collect()
     }

@@ -7,9 +7,9 @@
 use std::fmt;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use redb::Database;
 
 use super::StoreError;
@@ -55,7 +55,7 @@ impl File {
         run: impl Fn(&Database) -> Result<T, redb::Error>,
     ) -> Result<T, StoreError> {
         loop {
-            match &*self.state.read().unwrap_or_else(PoisonError::into_inner) {
+            match &*self.state.read() {
                 State::Closed => return Err(StoreError::Closed),
                 State::Full => {}
                 State::Open(database) => match run(database) {
@@ -93,7 +93,7 @@ impl File {
 
     fn open_again(&self) -> Result<(), StoreError> {
         let Some(open) = &self.open else { return Ok(()) };
-        let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.write();
         if matches!(*state, State::Closed) {
             return Err(StoreError::Closed);
         }
@@ -115,7 +115,7 @@ impl File {
     /// Closes the file after the current transactions. All later ones fail.
     pub fn close(&self) {
         self.wait_no_more();
-        *self.state.write().unwrap_or_else(PoisonError::into_inner) = State::Closed;
+        *self.state.write() = State::Closed;
     }
 }
 
