@@ -13,7 +13,10 @@ use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 pub use self::broken::{BrokenChain, BrokenLog};
-pub use self::event::{AuditEvent, Detail, Object, Standing};
+pub use self::event::{AuditEvent, Detail, Entitlements, Object};
+
+#[doc(hidden)]
+pub use crate::compat::audit::*;
 
 /// First byte that is hashed. It has to change with the format of the bytes after it.
 const FORMAT: u8 = 1;

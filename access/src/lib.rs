@@ -6,6 +6,7 @@
 pub mod action;
 pub mod audit;
 pub mod caller;
+mod compat;
 pub mod credential;
 pub mod network;
 pub mod oidc;

@@ -21,18 +21,18 @@ use rustls::{
 };
 
 /// Time for which certificates are cached, because reading them takes longer than a small fetch.
-const READ_EVERY: Duration = Duration::from_secs(60);
+const CACHE_TTL: Duration = Duration::from_secs(60);
 
 /// TLS configurations by the file and folder with their certificates.
-type Read = HashMap<(Option<PathBuf>, Option<PathBuf>), (Instant, ClientConfig)>;
+type ConfigCache = HashMap<(Option<PathBuf>, Option<PathBuf>), (Instant, ClientConfig)>;
 
 /// Returns a TLS configuration that trusts the certificates of the system, or of `SSL_CERT_FILE` and `SSL_CERT_DIR`,
 /// and those in `file` and `folder`. Changed certificates are used within a minute.
 pub fn client_config(file: Option<&Path>, folder: Option<&Path>) -> Result<ClientConfig, Error> {
-    static READ: LazyLock<Mutex<Read>> = LazyLock::new(Mutex::default);
-    let read = || READ.lock();
+    static CACHE: LazyLock<Mutex<ConfigCache>> = LazyLock::new(Mutex::default);
+    let read = || CACHE.lock();
     let key = (file.map(Path::to_owned), folder.map(Path::to_owned));
-    read().retain(|_, (at, _)| at.elapsed() < READ_EVERY);
+    read().retain(|_, (at, _)| at.elapsed() < CACHE_TTL);
     if let Some((_, config)) = read().get(&key) {
         return Ok(config.clone());
     }

@@ -9,23 +9,29 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use crate::history::{Answer, Call, Entry, Operation, Seen, Span};
+use crate::history::{Answer, Call, Entry, FoundFiles, Operation, Span};
 use crate::http::{Reply, Request, escape};
 use crate::node::Node;
 use crate::random::Random;
 use crate::remotes::{self, Remote};
-use crate::world::World;
+use crate::testbed::Testbed;
 
 /// Time limit for an answer: longer than a search may take, but shorter than an outage of a node.
-const ANSWER: Duration = Duration::from_secs(12);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 /// How long a client waits until its commit is indexed.
-const PATIENCE: Duration = Duration::from_secs(15);
-const MOST_REPOSITORIES: usize = 5;
+const INDEXING_TIMEOUT: Duration = Duration::from_secs(15);
+const MAX_REPOSITORIES: usize = 5;
 
 /// Calls a node, and records the call and its answer.
-pub(crate) fn ask(world: &World, client: &str, node: &Node, call: Call, url: &str) -> Answer {
+pub(crate) fn send_request(
+    world: &Testbed,
+    client: &str,
+    node: &Node,
+    call: Call,
+    url: &str,
+) -> Answer {
     let begun = world.history.now();
-    let answer = match request(&call, url).send(&node.host, ANSWER) {
+    let answer = match request(&call, url).send(&node.host, ANSWER_TIMEOUT) {
         Ok(reply) => answer(&call, &reply),
         Err(error) => Answer::Failed(error.to_string()),
     };
@@ -94,7 +100,7 @@ fn found(body: &Value) -> Answer {
         files.insert(text(&result["path"]), content);
     }
     let seen = |(name, (id, files)): (String, (String, BTreeMap<String, String>))| {
-        let seen: Seen = remotes::seen(&name, &id, files);
+        let seen: FoundFiles = remotes::seen(&name, &id, files);
         (name, seen)
     };
     let skipped = list(&body["skipped"]).iter().map(|skipped| text(&skipped["reason"])).collect();
@@ -104,11 +110,11 @@ fn found(body: &Value) -> Answer {
 }
 
 /// Searches until the end of the run.
-pub(crate) fn search(world: &Arc<World>, client: &str, mut random: Random) {
+pub(crate) fn search(world: &Arc<Testbed>, client: &str, mut random: Random) {
     while !world.is_over() {
-        let node = &world.nodes[random.place(world.nodes.len())];
+        let node = &world.nodes[random.index_of(world.nodes.len())];
         let call = Call::Search { require_complete: random.percent(30) };
-        ask(world, client, node, call, "");
+        send_request(world, client, node, call, "");
         world.pause(random.within(20, 250));
     }
 }
@@ -134,7 +140,7 @@ pub(crate) struct Writer<'a> {
 
 /// The repositories of a writer at the end of the run.
 #[derive(Default)]
-pub(crate) struct Left {
+pub(crate) struct WriterState {
     /// Repositories that were added and not certainly removed.
     pub(crate) remotes: Vec<Remote>,
     /// Names of the removed repositories.
@@ -154,39 +160,39 @@ impl<'a> Writer<'a> {
     }
 
     /// Changes repositories until the end of the run.
-    pub(crate) fn work(mut self, world: &Arc<World>) -> Result<Left> {
+    pub(crate) fn work(mut self, world: &Arc<Testbed>) -> Result<WriterState> {
         while !world.is_over() {
             let choice = self.random.below(100);
             let last = self.remotes.len();
-            if last < MOST_REPOSITORIES && (last == 0 || choice < 20) {
+            if last < MAX_REPOSITORIES && (last == 0 || choice < 20) {
                 self.made += 1;
                 let name = format!("chaos/{}-{}", self.client, self.made);
                 let remote = Remote::new(self.folder, &name, &mut self.random, &world.history)?;
                 self.remotes.push((remote, Step::Adding));
-                self.go_on(world, last);
+                self.retry(world, last);
             } else if last > 0 {
-                let place = self.random.place(last);
+                let place = self.random.index_of(last);
                 if choice > 92 && self.remotes[place].1 == Step::Added {
                     self.remotes[place].1 = Step::Removing;
                 }
                 match self.remotes[place].1 {
                     Step::Added => self.push(world, place)?,
-                    Step::Adding | Step::Removing => self.go_on(world, place),
+                    Step::Adding | Step::Removing => self.retry(world, place),
                 }
             }
             world.pause(self.random.within(50, 600));
         }
         let remotes = self.remotes.into_iter().map(|(remote, _)| remote).collect();
-        Ok(Left { remotes, gone: self.gone })
+        Ok(WriterState { remotes, gone: self.gone })
     }
 
     /// Repeats a request that has not been acknowledged.
-    fn go_on(&mut self, world: &World, place: usize) {
+    fn retry(&mut self, world: &Testbed, place: usize) {
         let (remote, step) = &self.remotes[place];
         let (name, url) = (remote.name.clone(), remote.url());
         match step {
             Step::Adding => {
-                if self.ask(world, Call::Add(name.clone()), &url) == Answer::Accepted {
+                if self.send_request(world, Call::Add(name.clone()), &url) == Answer::Accepted {
                     let (remote, step) = &mut self.remotes[place];
                     *step = Step::Added;
                     remote.promise();
@@ -194,7 +200,7 @@ impl<'a> Writer<'a> {
                 }
             }
             Step::Removing => {
-                let answer = self.ask(world, Call::Remove(name), &url);
+                let answer = self.send_request(world, Call::Remove(name), &url);
                 if matches!(answer, Answer::Accepted | Answer::Unknown) {
                     let (remote, _) = self.remotes.swap_remove(place);
                     self.gone.push(remote.name);
@@ -204,11 +210,11 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn push(&mut self, world: &World, place: usize) -> Result<()> {
+    fn push(&mut self, world: &Testbed, place: usize) -> Result<()> {
         let remote = &mut self.remotes[place].0;
         remote.push(&world.history)?;
         let name = remote.name.clone();
-        if self.ask(world, Call::Sync(name.clone()), "") == Answer::Accepted {
+        if self.send_request(world, Call::Sync(name.clone()), "") == Answer::Accepted {
             self.remotes[place].0.promise();
             if self.random.percent(70) {
                 self.wait_for(world, &name);
@@ -218,10 +224,10 @@ impl<'a> Writer<'a> {
     }
 
     /// Polls a repository until it is ready, as a user would.
-    fn wait_for(&mut self, world: &World, name: &str) {
-        let until = Instant::now() + PATIENCE;
+    fn wait_for(&mut self, world: &Testbed, name: &str) {
+        let until = Instant::now() + INDEXING_TIMEOUT;
         while !world.is_over() && Instant::now() < until {
-            let shown = self.ask(world, Call::Show(name.to_owned()), "");
+            let shown = self.send_request(world, Call::Show(name.to_owned()), "");
             if matches!(shown, Answer::Shown { state, .. } if state == "ready") {
                 return;
             }
@@ -229,8 +235,8 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn ask(&mut self, world: &World, call: Call, url: &str) -> Answer {
-        let node = &world.nodes[self.random.place(world.nodes.len())];
-        ask(world, &self.client, node, call, url)
+    fn send_request(&mut self, world: &Testbed, call: Call, url: &str) -> Answer {
+        let node = &world.nodes[self.random.index_of(world.nodes.len())];
+        send_request(world, &self.client, node, call, url)
     }
 }

@@ -72,7 +72,7 @@ impl Call {
     }
 
     /// Returns a name for the kind of call.
-    pub(crate) fn word(&self) -> &'static str {
+    pub(crate) fn kind_name(&self) -> &'static str {
         match self {
             Self::Add(_) => "add",
             Self::Sync(_) => "sync",
@@ -98,7 +98,7 @@ pub(crate) enum Answer {
         complete: bool,
         /// The reasons why the answer is incomplete.
         skipped: Vec<String>,
-        repositories: BTreeMap<String, Seen>,
+        repositories: BTreeMap<String, FoundFiles>,
     },
     Refused {
         status: u16,
@@ -111,7 +111,7 @@ pub(crate) enum Answer {
 /// The files that a search found in one repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum Seen {
+pub(crate) enum FoundFiles {
     /// Exactly the files of one commit.
     Commit {
         number: u32,
@@ -182,10 +182,10 @@ pub(crate) struct Wrong {
 /// The history of a run, in memory and in a file.
 pub(crate) struct History {
     begun: Instant,
-    kept: Mutex<Kept>,
+    kept: Mutex<Recording>,
 }
 
-struct Kept {
+struct Recording {
     entries: Vec<Entry>,
     file: BufWriter<File>,
     failure: Option<std::io::Error>,
@@ -194,7 +194,7 @@ struct Kept {
 impl History {
     pub(crate) fn new(path: &Path) -> Result<Self> {
         let file = File::create(path).with_context(|| format!("cannot make {}", path.display()))?;
-        let kept = Kept { entries: Vec::new(), file: BufWriter::new(file), failure: None };
+        let kept = Recording { entries: Vec::new(), file: BufWriter::new(file), failure: None };
         Ok(Self { begun: Instant::now(), kept: Mutex::new(kept) })
     }
 

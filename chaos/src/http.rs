@@ -42,12 +42,12 @@ impl Request {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, PORT));
         let request = self.clone();
         // A new thread inherits the host of the thread that starts it. The host's own thread stays free for other work.
-        let ask = move || request.ask(address, within);
+        let ask = move || request.send_request(address, within);
         let asked = host.run(move || Builder::new().name("request".to_owned()).spawn(ask))??;
         asked.join().map_err(|_| anyhow!("a client panicked"))?
     }
 
-    fn ask(&self, address: SocketAddr, within: Duration) -> Result<Reply> {
+    fn send_request(&self, address: SocketAddr, within: Duration) -> Result<Reply> {
         let config = ureq::Agent::config_builder()
             .timeout_connect(Some(CONNECT))
             .timeout_global(Some(within))
@@ -113,14 +113,14 @@ mod tests {
             (&stream).write_all(bytes).unwrap();
             first
         });
-        let reply = request.ask(address, Duration::from_secs(10));
+        let reply = request.send_request(address, Duration::from_secs(10));
         let Request { method, target, .. } = request;
         assert_eq!(server.join().unwrap(), format!("{method} {target} HTTP/1.1"));
         reply
     }
 
     #[test]
-    fn an_answer_that_is_cut_off_is_none() {
+    fn a_truncated_response_is_an_error() {
         let whole = b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n{ } ".as_slice();
         let chunked = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n";
         for method in ["GET", "POST", "DELETE"] {
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_that_says_no_is_an_answer() {
+    fn an_error_status_is_a_response() {
         let no = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 2\r\n\r\nno";
         let reply = answered(&Request::new("GET", "/"), no).unwrap();
         assert_eq!((reply.status, reply.text().as_str()), (503, "no"));

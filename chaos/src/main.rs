@@ -6,10 +6,9 @@
 mod check;
 mod clients;
 mod faults;
-mod figures;
+mod final_requests;
 mod history;
 mod http;
-mod judge;
 mod network;
 mod node;
 mod observer;
@@ -19,7 +18,8 @@ mod remotes;
 mod report;
 mod run;
 mod servers;
-mod world;
+mod statistics;
+mod testbed;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -109,6 +109,6 @@ fn main() -> ExitCode {
 
 fn check_again(path: &std::path::Path, replicas: u32) -> Result<bool> {
     let verdict = check::judge(&history::read(path)?, run::rules(replicas));
-    report::tell(&verdict);
+    report::print_verdict(&verdict);
     Ok(verdict.violations.is_empty())
 }

@@ -19,8 +19,8 @@ use crate::network::Host;
 
 /// Time limit for a node's start.
 const START: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
-const ASK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Mount option for the size of a node's disk.
 const DISK: &str = "size=256m";
 
@@ -96,14 +96,14 @@ impl Node {
                     self.log.display()
                 );
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }
 
     /// Requests a path; `None` if the node does not answer.
     pub(crate) fn get(&self, target: &str) -> Option<Reply> {
-        Request::new("GET", target).send(&self.host, ASK).ok()
+        Request::new("GET", target).send(&self.host, REQUEST_TIMEOUT).ok()
     }
 
     /// Returns the node's view of the cluster; `None` if it does not answer.
@@ -148,7 +148,7 @@ impl Node {
             if Instant::now() >= until {
                 return Ok(None);
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 

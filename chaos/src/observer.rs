@@ -7,13 +7,13 @@ use serde_json::Value;
 
 use crate::history::{Ended, Entry, Span, View};
 use crate::node::Node;
-use crate::world::World;
+use crate::testbed::Testbed;
 
-const LOOK_EVERY_MS: u64 = 250;
+const POLL_INTERVAL_MS: u64 = 250;
 /// Delay before a node that ended unexpectedly is restarted, as a platform would do.
 const RESTART_AFTER: Duration = Duration::from_secs(1);
 
-pub(crate) fn watch(world: &Arc<World>, place: usize) {
+pub(crate) fn watch(world: &Arc<Testbed>, place: usize) {
     let node = &world.nodes[place];
     let mut last: Option<View> = None;
     while !world.is_over() {
@@ -26,21 +26,21 @@ pub(crate) fn watch(world: &Arc<World>, place: usize) {
             }
         }
         if let Some(view) = view(world, node)
-            && last.as_ref().is_none_or(|last| is_news(last, &view))
+            && last.as_ref().is_none_or(|last| has_changed(last, &view))
         {
             world.history.add(Entry::View(view.clone()));
             last = Some(view);
         }
-        world.pause(LOOK_EVERY_MS);
+        world.pause(POLL_INTERVAL_MS);
     }
 }
 
-fn is_news(last: &View, view: &View) -> bool {
+fn has_changed(last: &View, view: &View) -> bool {
     let what = |view: &View| (view.start, view.version, view.term, view.leader.clone());
     what(last) != what(view) || last.shards != view.shards
 }
 
-fn view(world: &World, node: &Node) -> Option<View> {
+fn view(world: &Testbed, node: &Node) -> Option<View> {
     let start = node.starts();
     let begun = world.history.now();
     let raft = node.cluster()?["raft"].clone();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use crate::figures::{Distribution, Recovery};
+use crate::statistics::{Distribution, Recovery};
 
 const WIDTH: f64 = 860.0;
 const LABEL: f64 = 190.0;
@@ -12,7 +12,7 @@ const TOP: f64 = 48.0;
 const RIGHT: f64 = 30.0;
 const TICKS: [f64; 5] = [1.0, 2.0, 5.0, 10.0, 20.0];
 /// Maximum number of intervals on the scale.
-const MOST_TICKS: f64 = 12.0;
+const MAX_TICKS: f64 = 12.0;
 
 /// Returns the plot. Each kind has a row, with a dot for each fault and a line at the median.
 pub(crate) fn recoveries(all: &[Recovery]) -> String {
@@ -21,7 +21,7 @@ pub(crate) fn recoveries(all: &[Recovery]) -> String {
         rows.entry(&recovery.fault).or_default().push(recovery.seconds);
     }
     let longest = all.iter().map(|recovery| recovery.seconds).fold(1.0, f64::max);
-    let step = TICKS.into_iter().find(|step| longest / step <= MOST_TICKS).unwrap_or(60.0);
+    let step = TICKS.into_iter().find(|step| longest / step <= MAX_TICKS).unwrap_or(60.0);
     let end = (longest / step).ceil() * step;
     let position = |seconds: f64| LABEL + seconds / end * (WIDTH - LABEL - RIGHT);
     let height = TOP + ROW * rows.len() as f64 + 12.0;

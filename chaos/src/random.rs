@@ -43,13 +43,13 @@ impl Random {
     }
 
     /// Returns an index for a list of this length, or 0 for an empty one.
-    pub(crate) fn place(&mut self, length: usize) -> usize {
+    pub(crate) fn index_of(&mut self, length: usize) -> usize {
         usize::try_from(self.below(length as u64)).unwrap_or(0)
     }
 
     pub(crate) fn shuffle<T>(&mut self, list: &mut [T]) {
         for last in (1..list.len()).rev() {
-            let other = self.place(last + 1);
+            let other = self.index_of(last + 1);
             list.swap(last, other);
         }
     }
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shuffled_list_has_what_it_had() {
+    fn shuffling_keeps_all_elements() {
         let mut list: Vec<u32> = (0..50).collect();
         Random::new(1).shuffle(&mut list);
         assert_ne!(list, (0..50).collect::<Vec<_>>());

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use crate::history::{Entry, History, Push, Seen, Span};
+use crate::history::{Entry, FoundFiles, History, Push, Span};
 use crate::random::Random;
 
 /// Text that each searched file has, and no other.
@@ -46,16 +46,16 @@ fn turn(number: u32) -> String {
 }
 
 /// Identifies the commit whose files a search has found, if they are exactly those of one commit.
-pub(crate) fn seen(repository: &str, id: &str, found: BTreeMap<String, String>) -> Seen {
+pub(crate) fn seen(repository: &str, id: &str, found: BTreeMap<String, String>) -> FoundFiles {
     let number = found
         .get("first.txt")
         .and_then(|text| text.trim_end().rsplit(' ').next())
         .and_then(|number| number.parse().ok());
     match number {
         Some(number) if files_of(repository, number) == found => {
-            Seen::Commit { number, id: id.to_owned() }
+            FoundFiles::Commit { number, id: id.to_owned() }
         }
-        _ => Seen::Mixture(found),
+        _ => FoundFiles::Mixture(found),
     }
 }
 
@@ -150,22 +150,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_commit_is_told_from_a_mixture_of_two() {
+    fn a_commit_is_distinguished_from_a_mixture_of_two() {
         let files = files_of("chaos/a", 5);
         assert_eq!(files.len(), 4);
         let seen_as = |files| seen("chaos/a", "id", files);
-        assert_eq!(seen_as(files.clone()), Seen::Commit { number: 5, id: "id".to_owned() });
+        assert_eq!(seen_as(files.clone()), FoundFiles::Commit { number: 5, id: "id".to_owned() });
         for (path, text) in &files {
             let mut less = files.clone();
             less.remove(path);
-            assert!(matches!(seen_as(less), Seen::Mixture(_)), "without {path}");
+            assert!(matches!(seen_as(less), FoundFiles::Mixture(_)), "without {path}");
             let mut other = files.clone();
             other.insert(path.clone(), text.replace('5', "4").replace("turn 4", "turn 1"));
-            assert!(matches!(seen_as(other), Seen::Mixture(_)), "another {path}");
+            assert!(matches!(seen_as(other), FoundFiles::Mixture(_)), "another {path}");
         }
         let mut more = files;
         more.insert(turn(6), format!("{MARK} chaos/a turn 3\n"));
-        assert!(matches!(seen_as(more), Seen::Mixture(_)));
+        assert!(matches!(seen_as(more), FoundFiles::Mixture(_)));
     }
 
     #[test]

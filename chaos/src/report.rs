@@ -9,15 +9,15 @@ use anyhow::{Context, Result};
 
 use crate::Options;
 use crate::check::Verdict;
-use crate::figures::{self, Counts, Distribution, Recovery};
 use crate::history::Entry;
 use crate::plot;
-use crate::world::{HEARTBEAT_TIMEOUT, SHARDS};
+use crate::statistics::{self, Counts, Distribution, Recovery};
+use crate::testbed::{HEARTBEAT_TIMEOUT, SHARDS};
 
 /// Maximum number of printed violations. The history has them all.
 const SHOWN: usize = 40;
 
-pub(crate) fn tell(verdict: &Verdict) {
+pub(crate) fn print_verdict(verdict: &Verdict) {
     for violation in verdict.violations.iter().take(SHOWN) {
         println!("VIOLATION {violation}");
     }
@@ -37,7 +37,7 @@ pub(crate) fn write(
     entries: &[Entry],
     verdict: &Verdict,
 ) -> Result<()> {
-    let recoveries = figures::recoveries(entries);
+    let recoveries = statistics::recoveries(entries);
     let picture = path.with_extension("svg");
     let name = picture.file_name().context("a report needs a file name")?.to_string_lossy();
     let mut text = String::new();
@@ -109,12 +109,12 @@ fn operations(entries: &[Entry]) -> String {
         "Calls through whichever node, those that were down included.\n\n\
          | call | all | done | incomplete | refused | no answer |\n|---|---|---|---|---|---|\n",
     );
-    for (call, counts) in figures::counts(entries) {
+    for (call, counts) in statistics::counts(entries) {
         let Counts { all, done, incomplete, refused, failed } = counts;
         let _ = writeln!(text, "| {call} | {all} | {done} | {incomplete} | {refused} | {failed} |");
     }
     text.push_str("\n| call | why not | times |\n|---|---|---|\n");
-    for ((call, why), times) in figures::refusals(entries) {
+    for ((call, why), times) in statistics::refusals(entries) {
         let _ = writeln!(text, "| {call} | {why} | {times} |");
     }
     text

@@ -11,13 +11,13 @@ use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 
 use crate::check::{self, Rules};
-use crate::clients::{self, Left, Writer};
+use crate::clients::{self, Writer, WriterState};
 use crate::faults::{self, Schedule};
 use crate::history::{Entry, clock};
 use crate::random::Random;
 use crate::servers::Server;
-use crate::world::{Plan, SHARDS, World};
-use crate::{Options, judge, network, observer, report};
+use crate::testbed::{Plan, SHARDS, Testbed};
+use crate::{Options, final_requests, network, observer, report};
 
 const SEARCHERS: usize = 3;
 const WRITERS: usize = 2;
@@ -58,7 +58,7 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     let plan = plan(options, &folder)?;
     let database = Server::new("the database", options.database, options.database_pid.clone());
     let store = Server::new("the object store", options.store, options.store_pid.clone());
-    let world = World::new(&plan, database, store)?;
+    let world = Testbed::new(&plan, database, store)?;
     println!("{} nodes, {} shards, {} a shard", plan.nodes, SHARDS, plan.replicas);
     world.start(BOUND).context("the cluster does not start")?;
     println!("{} started", clock(world.history.now()));
@@ -73,7 +73,7 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     let verdict = check::judge(&entries, rules(options.replicas));
     let path = options.report.clone().unwrap_or_else(|| folder.join("report.md"));
     report::write(&path, options, &entries, &verdict)?;
-    report::tell(&verdict);
+    report::print_verdict(&verdict);
     println!("report: {}; history and logs: {}", path.display(), folder.display());
     Ok(verdict.violations.is_empty())
 }
@@ -98,7 +98,7 @@ fn plan(options: &Options, folder: &Path) -> Result<Plan> {
 }
 
 /// Runs the clients and faults, and then the final requests of the judge.
-fn work(world: &Arc<World>, options: &Options, folder: &Path) -> Result<()> {
+fn work(world: &Arc<Testbed>, options: &Options, folder: &Path) -> Result<()> {
     let remotes: PathBuf = folder.join("remotes");
     let left = std::thread::scope(|scope| {
         for place in 0..world.nodes.len() {
@@ -118,9 +118,9 @@ fn work(world: &Arc<World>, options: &Options, folder: &Path) -> Result<()> {
             })
             .collect();
         // The faults run in a thread too, so that the others are still stopped if it panics.
-        let broken = scope.spawn(|| break_in_turn(world, options)).join();
+        let broken = scope.spawn(|| inject_faults(world, options)).join();
         world.is_over.store(true, Ordering::Release);
-        let mut all = Left::default();
+        let mut all = WriterState::default();
         for writer in writers {
             let left = writer.join().map_err(|_| anyhow!("a writer panicked"))??;
             all.remotes.extend(left.remotes);
@@ -130,11 +130,11 @@ fn work(world: &Arc<World>, options: &Options, folder: &Path) -> Result<()> {
     })?;
     world.settle(BOUND)?;
     println!("{} the judge asks", clock(world.history.now()));
-    judge::ask_everything(world, &left.remotes, &left.gone);
+    final_requests::request_final_state(world, &left.remotes, &left.gone);
     Ok(())
 }
 
-fn break_in_turn(world: &World, options: &Options) -> Result<()> {
+fn inject_faults(world: &Testbed, options: &Options) -> Result<()> {
     let until = Instant::now() + Duration::from_secs_f64(options.minutes * 60.0);
     for (number, step) in (1..).zip(Schedule::new(options.seed, &options.only)) {
         world.pause(step.gap);
@@ -151,7 +151,7 @@ fn break_in_turn(world: &World, options: &Options) -> Result<()> {
 }
 
 /// Records all panics in the logs as problems.
-fn logs(world: &World) {
+fn logs(world: &Testbed) {
     for node in &world.nodes {
         for line in node.log().lines().filter(|line| line.contains("panicked at")) {
             world.history.wrong(format!("{} panicked: {line}", node.name));

@@ -10,9 +10,9 @@ use anyhow::{Context, Result, bail};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-const BACK: Duration = Duration::from_secs(60);
+const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 const CONNECT: Duration = Duration::from_secs(1);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) struct Server {
     name: &'static str,
@@ -41,12 +41,12 @@ impl Server {
     pub(crate) fn restart(&self, signal: Signal) -> Result<()> {
         let before = self.pid()?;
         self.signal(signal)?;
-        let until = Instant::now() + BACK;
+        let until = Instant::now() + RESTART_TIMEOUT;
         while self.pid()? == before || TcpStream::connect_timeout(&self.address, CONNECT).is_err() {
             if Instant::now() >= until {
-                bail!("{} is not back {BACK:?} after {signal}", self.name);
+                bail!("{} is not back {RESTART_TIMEOUT:?} after {signal}", self.name);
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }

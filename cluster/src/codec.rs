@@ -37,7 +37,7 @@ pub enum CodecError {
 }
 
 pub fn encode<T: Serialize + ?Sized>(value: &T, limit: usize) -> Result<Vec<u8>, CodecError> {
-    let mut bytes = Bounded { bytes: vec![VERSION], limit, over: 0 };
+    let mut bytes = BoundedWriter { bytes: vec![VERSION], limit, over: 0 };
     match serde_json::to_writer(&mut bytes, value) {
         Ok(()) => Ok(bytes.bytes),
         Err(_) if bytes.over > 0 => Err(CodecError::TooLarge { bytes: bytes.over, limit }),
@@ -59,14 +59,14 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8], limit: usize) -> Result<T, Code
 }
 
 /// A writer that fails when `limit` would be exceeded.
-struct Bounded {
+struct BoundedWriter {
     bytes: Vec<u8>,
     limit: usize,
     /// Size that the write that failed would have reached.
     over: usize,
 }
 
-impl io::Write for Bounded {
+impl io::Write for BoundedWriter {
     fn write(&mut self, more: &[u8]) -> io::Result<usize> {
         let bytes = self.bytes.len() + more.len();
         if bytes > self.limit {
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn values_round_trip() {
         let value = Known { name: "a\u{0}\u{10ffff}".to_owned() };
         let bytes = encode(&value, 100).unwrap();
         assert_eq!(bytes[0], VERSION);
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn nonsense_is_refused() {
+    fn invalid_input_is_refused() {
         for bad in [&b"\x01"[..], b"\x01{", b"\x01{}", b"\x01{\"name\":1}", b"\x01\xff"] {
             assert!(matches!(decode::<Known>(bad, 100), Err(CodecError::Malformed(_))), "{bad:?}");
         }

@@ -36,7 +36,7 @@ pub fn message(bytes: &[u8]) {
             map.apply(Command::Remove { node });
         }
         assert_eq!(map.broken_invariant(), None);
-        let anew = map.made_anew(1, &Default::default());
+        let anew = map.recreated(1, &Default::default());
         assert_eq!(anew.broken_invariant(), None);
     }
 }
@@ -52,7 +52,7 @@ fn read<T: Serialize + DeserializeOwned>(bytes: &[u8]) {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn what_is_written_down_comes_back() {
+    fn fixtures_round_trip() {
         let folder = format!(
             "{}/tests/fixtures/v1",
             std::env::var("CARGO_MANIFEST_DIR").expect("cargo runs it")

@@ -7,6 +7,7 @@
 //! that act on all this).
 
 pub mod codec;
+mod compat;
 pub mod consensus;
 #[cfg(any(fuzzing, test))]
 pub mod fuzzing;

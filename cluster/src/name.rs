@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_those_of_pods() {
+    fn names_follow_the_rules_for_pod_names() {
         for good in ["a", "code-search-indexer-12", "node_1.example.org", "0"] {
             assert_eq!(good.parse::<NodeName>().unwrap().to_string(), good);
         }

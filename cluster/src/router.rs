@@ -20,7 +20,7 @@ use crate::supervisor::view::PeersView;
 use crate::supervisor::{MembershipApi, PeerApi, PeerFailure};
 
 /// Maximum number of nodes that one refresh asks.
-const ASKED: usize = 4;
+const MAX_NODES_ASKED: usize = 4;
 /// Time limit for each of them.
 const PULL_DEADLINE: Duration = Duration::from_secs(1);
 
@@ -85,12 +85,12 @@ pub struct Router {
     peers: Arc<dyn PeerApi>,
     /// Held while pulling, so that concurrent refreshes share one pull.
     pulling: tokio::sync::Mutex<()>,
-    planned: Mutex<Option<Planned>>,
+    planned: Mutex<Option<CachedPlan>>,
     attended: Mutex<Instant>,
 }
 
 /// A cached plan with the map and the view that it was made from.
-struct Planned {
+struct CachedPlan {
     map: Arc<ShardMap>,
     view: Arc<PeersView>,
     plan: Arc<SearchPlan>,
@@ -130,13 +130,13 @@ impl Router {
     }
 
     /// Records that the supervisor has just looked for a newer map.
-    pub(crate) fn attend(&self) {
+    pub(crate) fn note_map_checked(&self) {
         *self.attended.lock() = Instant::now();
     }
 
     /// Returns the time since the supervisor last looked for a newer map: fractions of a second, unless the process was
     /// paused, is overloaded or runs no supervisor. The map may be out of date then.
-    pub fn unattended_for(&self) -> Duration {
+    pub fn time_since_map_check(&self) -> Duration {
         self.attended.lock().elapsed()
     }
 
@@ -175,7 +175,7 @@ impl Router {
     }
 
     /// Returns the newest map version that any reachable node shows.
-    pub fn newest_heard_of(&self) -> u64 {
+    pub fn newest_gossiped_version(&self) -> u64 {
         let view = self.membership.peers();
         let present = view.values().filter(|peer| !peer.gone());
         present.map(|peer| peer.map_version).max().unwrap_or(0)
@@ -191,7 +191,7 @@ impl Router {
             return Arc::clone(&known.plan);
         }
         let plan = Arc::new(self.plan(&map, &view));
-        *planned = Some(Planned { map, view, plan: Arc::clone(&plan) });
+        *planned = Some(CachedPlan { map, view, plan: Arc::clone(&plan) });
         plan
     }
 
@@ -289,6 +289,6 @@ impl Router {
             name: name.clone(),
             address: peer.grpc.clone(),
         };
-        others.into_iter().take(ASKED).map(node).collect()
+        others.into_iter().take(MAX_NODES_ASKED).map(node).collect()
     }
 }

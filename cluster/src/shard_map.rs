@@ -124,7 +124,9 @@ pub enum Refusal {
     #[error("{0} is not a member of the cluster")]
     UnknownNode(NodeName),
     /// The shard's owner has changed since the command was decided.
-    #[error("shard {shard} is at epoch {now}, not {seen}: it has changed hands; look again")]
+    #[error(
+        "shard {shard} is at epoch {now}, not {seen}: its owner has changed; reload the shard map"
+    )]
     StaleEpoch { shard: ShardId, seen: Epoch, now: Epoch },
     #[error("{node} is named twice for shard {shard}")]
     NamedTwice { shard: ShardId, node: NodeName },
@@ -173,7 +175,7 @@ impl ShardMap {
 
     /// Returns the first map of a recreated Raft group. Its version is higher than that of any earlier map, and each
     /// epoch is higher than those in `known`. Owners stay, and moves are cancelled.
-    pub fn made_anew(mut self, incarnation: u32, known: &BTreeMap<ShardId, Epoch>) -> Self {
+    pub fn recreated(mut self, incarnation: u32, known: &BTreeMap<ShardId, Epoch>) -> Self {
         self.version = u64::from(incarnation) << CHANGE_BITS;
         for (number, shard) in (0u32..).map(ShardId).zip(&mut self.shards) {
             let known = known.get(&number).copied().unwrap_or_default().max(shard.epoch);

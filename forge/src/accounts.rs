@@ -15,13 +15,13 @@ pub struct Account {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use super::super::testing::Recorded;
+    use super::super::testing::FakeForge;
     use super::super::{ForgeError, Kind};
     use super::*;
 
     #[tokio::test]
-    async fn users_and_organisations_are_told_apart() {
-        let server = Recorded::start(&[
+    async fn users_and_organisations_are_distinguished() {
+        let server = FakeForge::start(&[
             // Responses as of Gitea 1.26.
             ("/api/v1/orgs/acme", 200, r#"{"full_name":"Acme","description":"Tools","visibility":"public"}"#),
             ("/api/v1/users/ann", 200, r#"{"full_name":"Ann Lee","description":"Parsers","visibility":"public"}"#),

@@ -38,7 +38,7 @@ impl Kind {
     }
 
     /// Returns whether the forge reveals who may read a repository, by login names that also exist elsewhere.
-    pub fn tells_readers(self) -> bool {
+    pub fn reveals_readers(self) -> bool {
         match self {
             Self::Github | Self::Gitlab | Self::Gitea => true,
             Self::Bitbucket | Self::List => false,

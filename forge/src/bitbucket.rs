@@ -10,8 +10,8 @@ use super::Forge;
 use super::error::ForgeError;
 use super::hooks;
 use super::http::Http;
-use super::listed::{Listed, Page, Readers, ShownTo};
-use super::pages::Part;
+use super::pages::ListPage;
+use super::repository::{ListedRepository, Page, Readers, Visibility};
 
 pub(crate) struct Bitbucket {
     http: Http,
@@ -48,14 +48,18 @@ struct Link {
     href: String,
 }
 
-impl From<Repository> for Listed {
+impl From<Repository> for ListedRepository {
     fn from(repository: Repository) -> Self {
         let https = repository.links.clone.into_iter().find(|link| link.name == "https");
         Self {
             url: https.map(|link| without_user(&link.href)).unwrap_or_default(),
             id: repository.uuid,
             name: repository.full_name,
-            shown_to: if repository.is_private { ShownTo::Members } else { ShownTo::Everyone },
+            shown_to: if repository.is_private {
+                Visibility::Members
+            } else {
+                Visibility::Everyone
+            },
             fork: repository.parent.is_some(),
             // Bitbucket cannot archive repositories.
             archived: false,
@@ -88,19 +92,19 @@ impl Forge for Bitbucket {
     async fn page(&self, after: Option<&str>) -> Result<Page, ForgeError> {
         let (path, query) =
             (["repositories", &self.workspace], [("pagelen", "100"), ("sort", "created_on")]);
-        let found: Option<Part<Repository>> = self.http.part(&path, &query, after).await?;
+        let found: Option<ListPage<Repository>> = self.http.list_page(&path, &query, after).await?;
         let part = found.ok_or_else(|| self.http.no_owner(&self.workspace))?;
-        let repositories = part.entries.into_iter().map(Listed::from).collect();
+        let repositories = part.entries.into_iter().map(ListedRepository::from).collect();
         Ok(Page { repositories, next: part.next })
     }
 
-    async fn repository(&self, id: &str) -> Result<Option<Listed>, ForgeError> {
+    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
         let path = ["repositories", &self.workspace, id];
         let found: Result<Option<Repository>, _> = self.http.get(&path, &[]).await;
-        Ok(found.map_err(ForgeError::of_repository)?.map(Listed::from))
+        Ok(found.map_err(ForgeError::of_repository)?.map(ListedRepository::from))
     }
 
-    async fn readers(&self, _: &Listed) -> Result<Readers, ForgeError> {
+    async fn readers(&self, _: &ListedRepository) -> Result<Readers, ForgeError> {
         // Bitbucket identifies users only by ids, which no other service shares.
         Err(self.http.no_owner("names of users"))
     }
@@ -121,8 +125,8 @@ impl Forge for Bitbucket {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use super::super::testing::{Recorded, login};
-    use super::super::{Access, Address, Kind, ShownTo, open};
+    use super::super::testing::{FakeForge, login};
+    use super::super::{Address, ClientOptions, Kind, Visibility, open};
 
     const LIST: &str = "/2.0/repositories/acme?pagelen=100&sort=created_on";
     /// Response as in Bitbucket's description of its REST API.
@@ -132,16 +136,16 @@ mod tests {
         "parent":null,"mainbranch":{"name":"main"},"description":"","size":1024,"updated_on":"2024-01-01T00:00:00+00:00"}]}"#;
 
     #[tokio::test]
-    async fn a_workspace_is_listed_without_the_name_of_who_asks() {
+    async fn clone_urls_of_a_workspace_have_no_user_name() {
         const LAST: &str = r#"{"pagelen":100,"values":[]}"#;
         let server =
-            Recorded::start(&[(LIST, 200, FOUND), ("/2.0/repositories/acme?page=Q", 200, LAST)])
+            FakeForge::start(&[(LIST, 200, FOUND), ("/2.0/repositories/acme?page=Q", 200, LAST)])
                 .await;
         let forge = server.client(Kind::Bitbucket, "acme");
         let page = forge.page(None).await.unwrap();
         let found = &page.repositories[0];
         assert_eq!(found.url, "https://bitbucket.org/acme/api.git");
-        assert_eq!((found.shown_to, found.fork, found.empty), (ShownTo::Members, false, false));
+        assert_eq!((found.shown_to, found.fork, found.empty), (Visibility::Members, false, false));
         let last = forge.page(page.next.as_deref()).await.unwrap();
         assert!(last.repositories.is_empty() && last.next.is_none());
         assert!(server.asked.lock().unwrap()[0].ends_with(" basic"));
@@ -149,9 +153,10 @@ mod tests {
 
     #[tokio::test]
     async fn an_access_token_is_sent_alone() {
-        let server = Recorded::start(&[(LIST, 200, FOUND)]).await;
+        let server = FakeForge::start(&[(LIST, 200, FOUND)]).await;
         let address = Address::new(Kind::Bitbucket, &format!("{}/acme", server.url), true).unwrap();
-        let access = Access { login: Some(login("x-token-auth")), ..Access::default() };
+        let access =
+            ClientOptions { login: Some(login("x-token-auth")), ..ClientOptions::default() };
         open(&address, access).unwrap().page(None).await.unwrap();
         assert!(server.asked.lock().unwrap()[0].ends_with(" bearer"));
     }

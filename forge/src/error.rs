@@ -37,7 +37,7 @@ pub enum ForgeError {
     #[error("{url} takes no more requests for {} s", wait.as_secs())]
     Limited { url: String, wait: Duration },
     /// The response differs from the forge's API documentation.
-    #[error("{url} answers in a way that is not understood: {reason}")]
+    #[error("{url} sent an unexpected response: {reason}")]
     Unexpected { url: String, reason: String },
     /// The address policy forbids a connection.
     #[error(transparent)]

@@ -14,9 +14,9 @@ use super::accounts::Account;
 use super::error::ForgeError;
 use super::hooks;
 use super::http::Http;
-use super::listed::{Listed, Page, Readers, ShownTo};
-use super::members::{self, Members};
-use super::pages::Part;
+use super::members::{self, MemberCache};
+use super::pages::ListPage;
+use super::repository::{ListedRepository, Page, Readers, Visibility};
 use super::tickets::{Issues, Tickets};
 
 /// Largest page size that servers allow by default.
@@ -34,7 +34,7 @@ pub(crate) struct Gitea {
     owner: Option<String>,
     /// Cached id of the owner, which each page of a list needs.
     owner_id: Mutex<Option<u64>>,
-    members: Members,
+    members: MemberCache,
 }
 
 #[derive(Deserialize)]
@@ -114,7 +114,7 @@ struct Repository {
     has_wiki: bool,
 }
 
-impl From<Repository> for Listed {
+impl From<Repository> for ListedRepository {
     fn from(repository: Repository) -> Self {
         let of_owner = repository.owner.map(|owner| owner.visibility).unwrap_or_default();
         Self {
@@ -122,11 +122,11 @@ impl From<Repository> for Listed {
             name: repository.full_name,
             url: repository.clone_url,
             shown_to: match of_owner.as_str() {
-                _ if repository.private => ShownTo::Members,
-                _ if repository.internal => ShownTo::Organisation,
-                "private" => ShownTo::Organisation,
-                "limited" => ShownTo::Accounts,
-                _ => ShownTo::Everyone,
+                _ if repository.private => Visibility::Members,
+                _ if repository.internal => Visibility::Organisation,
+                "private" => Visibility::Organisation,
+                "limited" => Visibility::Accounts,
+                _ => Visibility::Everyone,
             },
             fork: repository.fork,
             archived: repository.archived,
@@ -142,7 +142,7 @@ impl From<Repository> for Listed {
 
 impl Gitea {
     pub(crate) fn new(http: Http, owner: Option<String>) -> Self {
-        Self { http, owner, owner_id: Mutex::default(), members: Members::default() }
+        Self { http, owner, owner_id: Mutex::default(), members: MemberCache::default() }
     }
 
     async fn id_of(&self, owner: &str) -> Result<u64, ForgeError> {
@@ -162,7 +162,7 @@ impl Gitea {
         self.members.of(&self.http, path, SIZE).await
     }
 
-    async fn readers_of(&self, repository: &Listed) -> Result<Readers, ForgeError> {
+    async fn readers_of(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
         let path = ["repos", owner, name, "collaborators"];
         let readers = members::logins(&self.http, &path, &[SIZE]).await?;
@@ -181,7 +181,7 @@ impl Gitea {
             }
             readers.code.extend(members);
         }
-        if repository.shown_to == ShownTo::Organisation {
+        if repository.shown_to == Visibility::Organisation {
             let members = self.members(&["orgs", owner, "members"]).await?;
             readers.issues.extend(members.iter().cloned());
             readers.code.extend(members);
@@ -205,19 +205,19 @@ impl Forge for Gitea {
             id = self.id_of(owner).await?.to_string();
             query.extend([("uid", id.as_str()), ("exclusive", "true")]);
         }
-        let found: Option<Part<Repository>> =
-            self.http.part(&["repos", "search"], &query, after).await?;
+        let found: Option<ListPage<Repository>> =
+            self.http.list_page(&["repos", "search"], &query, after).await?;
         let part = found.ok_or_else(|| self.http.no_owner("repositories"))?;
-        let repositories = part.entries.into_iter().map(Listed::from).collect();
+        let repositories = part.entries.into_iter().map(ListedRepository::from).collect();
         Ok(Page { repositories, next: part.next })
     }
 
-    async fn repository(&self, id: &str) -> Result<Option<Listed>, ForgeError> {
+    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
         let found: Result<Option<Repository>, _> = self.http.get(&["repositories", id], &[]).await;
-        Ok(found.map_err(ForgeError::of_repository)?.map(Listed::from))
+        Ok(found.map_err(ForgeError::of_repository)?.map(ListedRepository::from))
     }
 
-    async fn readers(&self, repository: &Listed) -> Result<Readers, ForgeError> {
+    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         self.readers_of(repository).await.map_err(ForgeError::of_repository)
     }
 
@@ -267,8 +267,8 @@ impl Forge for Gitea {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use super::super::testing::Recorded;
-    use super::super::{Kind, Readers, ShownTo};
+    use super::super::testing::FakeForge;
+    use super::super::{Kind, Readers, Visibility};
 
     const REPOSITORY: &str =
         r#"{"id": 7, "full_name": "acme/app", "clone_url": "", "private": true}"#;
@@ -280,8 +280,8 @@ mod tests {
         {"id": 3, "permission": "read", "units_map": {"repo.code": "none", "repo.issues": "read"}}]"#;
 
     #[tokio::test]
-    async fn who_reads_code_may_be_kept_from_issues() {
-        let server = Recorded::start(&[
+    async fn readers_of_code_may_lack_access_to_issues() {
+        let server = FakeForge::start(&[
             ("/api/v1/repositories/7", 200, REPOSITORY),
             ("/api/v1/repos/acme/app/collaborators?limit=50", 200, r#"[{"login": "Eve"}]"#),
             ("/api/v1/repos/acme/app/collaborators?limit=50&page=2", 200, "[]"),
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_repository_is_not_shown_to_more_than_its_owner() {
+    async fn a_repository_is_no_more_visible_than_its_owner() {
         macro_rules! of {
             ($id:literal, $visibility:literal) => {
                 concat!(
@@ -313,16 +313,18 @@ mod tests {
                 )
             };
         }
-        let server = Recorded::start(&[
+        let server = FakeForge::start(&[
             ("/api/v1/repositories/1", 200, of!("1", "public")),
             ("/api/v1/repositories/2", 200, of!("2", "limited")),
             ("/api/v1/repositories/3", 200, of!("3", "private")),
         ])
         .await;
         let forge = server.client(Kind::Gitea, "a");
-        for (id, expected) in
-            [("1", ShownTo::Everyone), ("2", ShownTo::Accounts), ("3", ShownTo::Organisation)]
-        {
+        for (id, expected) in [
+            ("1", Visibility::Everyone),
+            ("2", Visibility::Accounts),
+            ("3", Visibility::Organisation),
+        ] {
             assert_eq!(forge.repository(id).await.unwrap().unwrap().shown_to, expected, "{id}");
         }
     }

@@ -15,9 +15,9 @@ use super::accounts::Account;
 use super::error::ForgeError;
 use super::hooks;
 use super::http::Http;
-use super::listed::{Listed, Page, Readers, ShownTo};
-use super::members::{self, Members};
-use super::pages::Part;
+use super::members::{self, MemberCache};
+use super::pages::ListPage;
+use super::repository::{ListedRepository, Page, Readers, Visibility};
 use super::tickets::{Issues, Tickets};
 
 /// Largest page size.
@@ -34,7 +34,7 @@ pub(crate) struct Github {
     is_organisation: OnceLock<bool>,
     /// Ids of a user's repositories that were already returned, because public ones can be in both lists.
     listed: Mutex<HashSet<u64>>,
-    members: Members,
+    members: MemberCache,
 }
 
 /// A user (with `bio`) or an organisation (with `description`).
@@ -78,12 +78,12 @@ struct Repository {
     has_wiki: bool,
 }
 
-impl From<Repository> for Listed {
+impl From<Repository> for ListedRepository {
     fn from(repository: Repository) -> Self {
         let shown_to = match repository.visibility.as_deref() {
-            Some("internal") => ShownTo::Accounts,
-            _ if repository.private => ShownTo::Members,
-            _ => ShownTo::Everyone,
+            Some("internal") => Visibility::Accounts,
+            _ if repository.private => Visibility::Members,
+            _ => Visibility::Everyone,
         };
         Self {
             id: repository.id.to_string(),
@@ -105,7 +105,7 @@ impl From<Repository> for Listed {
 impl Github {
     pub(crate) fn new(http: Http, owner: Option<String>) -> Self {
         let (is_organisation, listed) = (OnceLock::new(), Mutex::default());
-        Self { http, owner, is_organisation, listed, members: Members::default() }
+        Self { http, owner, is_organisation, listed, members: MemberCache::default() }
     }
 
     async fn is_organisation(&self, owner: &str) -> Result<bool, ForgeError> {
@@ -122,12 +122,12 @@ impl Github {
         &self,
         kind: (&str, &str),
         after: Option<&str>,
-    ) -> Result<Option<Part<Repository>>, ForgeError> {
+    ) -> Result<Option<ListPage<Repository>>, ForgeError> {
         let query = [SIZE, ORDER[0], ORDER[1], kind];
-        match self.http.part(&["user", "repos"], &query, after).await {
+        match self.http.list_page(&["user", "repos"], &query, after).await {
             // The credential belongs to an app, which has a separate list.
             Err(ForgeError::SignIn { status: 403, .. }) => {
-                self.http.part(&["installation", "repositories"], &[SIZE], after).await
+                self.http.list_page(&["installation", "repositories"], &[SIZE], after).await
             }
             found => found,
         }
@@ -151,7 +151,7 @@ impl Github {
             Some(part) => (part.entries, part.next.or_else(|| Some(PUBLIC.to_owned()))),
             None => {
                 let path = ["users", owner, "repos"];
-                let found = self.http.part(&path, &[SIZE, ORDER[0], ORDER[1]], public).await?;
+                let found = self.http.list_page(&path, &[SIZE, ORDER[0], ORDER[1]], public).await?;
                 let part = found.ok_or_else(|| self.http.no_owner(owner))?;
                 (part.entries, part.next.map(|next| format!("{PUBLIC}{next}")))
             }
@@ -165,12 +165,12 @@ impl Github {
         Ok(Page { repositories: found.map(|one| self.read(one)).collect(), next })
     }
 
-    fn read(&self, repository: Repository) -> Listed {
-        let mut listed = Listed::from(repository);
+    fn read(&self, repository: Repository) -> ListedRepository {
+        let mut listed = ListedRepository::from(repository);
         // On github.com, anyone can have an account. There, an `internal` repository is visible to members of an
         // enterprise.
-        if listed.shown_to == ShownTo::Accounts && self.http.is_at("github.com") {
-            listed.shown_to = ShownTo::Organisation;
+        if listed.shown_to == Visibility::Accounts && self.http.is_at("github.com") {
+            listed.shown_to = Visibility::Organisation;
         }
         listed
     }
@@ -203,7 +203,7 @@ impl Forge for Github {
                 return self.page_of_user(owner, after).await;
             }
             let query = [SIZE, ORDER[0], ORDER[1], ("type", "all")];
-            let part = self.http.part(&["orgs", owner, "repos"], &query, after).await?;
+            let part = self.http.list_page(&["orgs", owner, "repos"], &query, after).await?;
             if part.as_ref().is_some_and(|part| part.is_partial) {
                 return Err(self.http.no_single_sign_on(owner));
             }
@@ -216,18 +216,18 @@ impl Forge for Github {
         Ok(Page { repositories, next: part.next })
     }
 
-    async fn repository(&self, id: &str) -> Result<Option<Listed>, ForgeError> {
+    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
         let found = self.http.get(&["repositories", id], &[]).await;
         Ok(found.map_err(ForgeError::of_repository)?.map(|found| self.read(found)))
     }
 
-    async fn readers(&self, repository: &Listed) -> Result<Readers, ForgeError> {
+    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
         let path = ["repos", owner, name, "collaborators"];
         let found = members::logins(&self.http, &path, &[("affiliation", "all"), SIZE]).await;
         let found = found.map_err(ForgeError::of_repository)?;
         let mut readers = found.ok_or_else(|| self.http.no_list(&path))?;
-        if repository.shown_to == ShownTo::Organisation {
+        if repository.shown_to == Visibility::Organisation {
             let members = self.members.of(&self.http, &["orgs", owner, "members"], SIZE).await;
             readers.extend(members.map_err(ForgeError::of_repository)?);
         }
@@ -276,8 +276,8 @@ impl Forge for Github {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use super::super::testing::Recorded;
-    use super::super::{Forge, ForgeError, Kind, ShownTo};
+    use super::super::testing::FakeForge;
+    use super::super::{Forge, ForgeError, Kind, Visibility};
 
     const ORGANISATION: &str = r#"{"login":"octo-org","type":"Organization"}"#;
     /// Response as in GitHub's description of its REST API, version 2022-11-28.
@@ -312,7 +312,7 @@ mod tests {
     async fn an_organisation_is_listed_page_by_page() {
         const FIRST: &str =
             "/api/v3/orgs/octo-org/repos?per_page=100&sort=created&direction=asc&type=all";
-        let server = Recorded::start_with(
+        let server = FakeForge::start_with(
             &[
                 ("/api/v3/users/octo-org", 200, ORGANISATION),
                 (FIRST, 200, concat!("[", repository!(), "]")),
@@ -332,7 +332,7 @@ mod tests {
         assert_eq!((found.id.as_str(), found.name.as_str()), ("1296269", "octo-org/Hello-World"));
         assert_eq!(
             (found.shown_to, found.fork, found.archived, found.empty),
-            (ShownTo::Accounts, true, true, false)
+            (Visibility::Accounts, true, true, false)
         );
         let last = forge.page(page.next.as_deref()).await.unwrap();
         assert_eq!((last.repositories.len(), last.next), (1, None));
@@ -344,7 +344,7 @@ mod tests {
     #[tokio::test]
     async fn a_user_has_private_repositories_too() {
         const REFUSED: &str = r#"{"message":"Resource not accessible by integration"}"#;
-        let server = Recorded::start(&[
+        let server = FakeForge::start(&[
             ("/api/v3/users/ann", 200, r#"{"login":"ann","type":"User"}"#),
             ("/api/v3/user/repos?per_page=100&sort=created&direction=asc&affiliation=owner%2Ccollaborator", 403, REFUSED),
             ("/api/v3/installation/repositories?per_page=100", 200, SHARED),
@@ -366,17 +366,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_owner_that_is_not_there_is_told() {
-        let server = Recorded::start(&[]).await;
+    async fn a_missing_owner_is_reported() {
+        let server = FakeForge::start(&[]).await;
         let error = server.client(Kind::Github, "nobody").page(None).await.unwrap_err();
         assert!(matches!(error, ForgeError::NotFound { .. }), "{error}");
     }
 
     #[tokio::test]
-    async fn a_list_without_what_needs_a_single_sign_on_is_an_error() {
+    async fn a_list_filtered_by_single_sign_on_is_an_error() {
         const LIST: &str =
             "/api/v3/orgs/octo-org/repos?per_page=100&sort=created&direction=asc&type=all";
-        let server = Recorded::start_with(
+        let server = FakeForge::start_with(
             &[("/api/v3/users/octo-org", 200, ORGANISATION), (LIST, 200, "[]")],
             &[(LIST, "x-github-sso: partial-results; organizations=21955855")],
         )
@@ -386,12 +386,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_repository_that_is_refused_is_not_the_forge() {
+    async fn a_refused_repository_does_not_fail_the_forge() {
         const BLOCKED: &str =
             r#"{"message":"Repository access blocked","block":{"reason":"dmca"}}"#;
         const REFUSED: &str =
             r#"{"message":"Must have push access to view repository collaborators."}"#;
-        let server = Recorded::start(&[
+        let server = FakeForge::start(&[
             ("/api/v3/repositories/1", 200, repository!()),
             ("/api/v3/repositories/2", 451, BLOCKED),
             ("/api/v3/repositories/3", 502, "<html>"),

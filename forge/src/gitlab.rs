@@ -14,8 +14,8 @@ use super::error::ForgeError;
 use super::gitlab_tickets::GitlabTickets;
 use super::hooks;
 use super::http::Http;
-use super::listed::{Listed, Page, Readers, ShownTo};
-use super::pages::Part;
+use super::pages::ListPage;
+use super::repository::{ListedRepository, Page, Readers, Visibility};
 use super::tickets::Tickets;
 
 /// Largest page size.
@@ -100,7 +100,7 @@ struct Project {
     description: Option<String>,
 }
 
-impl From<Project> for Listed {
+impl From<Project> for ListedRepository {
     fn from(project: Project) -> Self {
         Self {
             id: project.id.to_string(),
@@ -125,12 +125,12 @@ impl From<Project> for Listed {
 }
 
 /// Returns who may read the code of a project.
-pub(crate) fn shown_to(visibility: Option<&str>, repository: Option<&str>) -> ShownTo {
+pub(crate) fn shown_to(visibility: Option<&str>, repository: Option<&str>) -> Visibility {
     match (visibility, repository) {
-        (Some("private"), _) => ShownTo::Members,
-        (_, Some("private")) => ShownTo::Organisation,
-        (Some("internal"), _) => ShownTo::Accounts,
-        _ => ShownTo::Everyone,
+        (Some("private"), _) => Visibility::Members,
+        (_, Some("private")) => Visibility::Organisation,
+        (Some("internal"), _) => Visibility::Accounts,
+        _ => Visibility::Everyone,
     }
 }
 
@@ -155,18 +155,18 @@ impl Gitlab {
         path: &[&str],
         more: &[(&str, &str)],
         after: Option<&str>,
-    ) -> Result<Option<Part<Project>>, ForgeError> {
+    ) -> Result<Option<ListPage<Project>>, ForgeError> {
         let query = [&[SIZE][..], &ORDER, more].concat();
-        self.http.part(path, &query, after).await
+        self.http.list_page(path, &query, after).await
     }
 }
 
 /// Omits projects that are about to be deleted.
-fn listed(projects: Vec<Project>) -> Vec<Listed> {
+fn listed(projects: Vec<Project>) -> Vec<ListedRepository> {
     let kept = projects
         .into_iter()
         .filter(|one| one.marked_for_deletion_on.is_none() && one.marked_for_deletion_at.is_none());
-    kept.map(Listed::from).collect()
+    kept.map(ListedRepository::from).collect()
 }
 
 #[async_trait]
@@ -195,18 +195,18 @@ impl Forge for Gitlab {
         Ok(Page { repositories: listed(part.entries), next: part.next })
     }
 
-    async fn repository(&self, id: &str) -> Result<Option<Listed>, ForgeError> {
+    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
         let found: Result<Option<Project>, _> = self.http.get(&["projects", id], &[]).await;
         let found = found.map_err(ForgeError::of_repository)?;
         Ok(listed(found.into_iter().collect()).pop())
     }
 
-    async fn readers(&self, repository: &Listed) -> Result<Readers, ForgeError> {
+    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError> {
         let path = ["projects", &repository.id, "members", "all"];
         let found: Result<Option<Vec<Member>>, _> = self.http.all(&path, &[SIZE]).await;
         let found = found.map_err(ForgeError::of_repository)?;
         let found = found.ok_or_else(|| self.http.no_list(&path))?;
-        let lowest = if repository.shown_to == ShownTo::Members { REPORTER } else { GUEST };
+        let lowest = if repository.shown_to == Visibility::Members { REPORTER } else { GUEST };
         let readers = found.into_iter().filter(|one| one.reads(lowest));
         Ok(readers.map(|one| one.username.to_lowercase()).collect::<BTreeSet<_>>().into())
     }
@@ -248,8 +248,8 @@ impl Forge for Gitlab {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use super::super::testing::Recorded;
-    use super::super::{ForgeError, Kind, ShownTo};
+    use super::super::testing::FakeForge;
+    use super::super::{ForgeError, Kind, Visibility};
 
     /// Response as in GitLab's documentation of its projects API.
     const PROJECTS: &str = r#"[{"id":4,"path_with_namespace":"group/sub/client","visibility":"private","archived":false,
@@ -260,7 +260,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_server_without_projects_is_no_gitlab() {
-        let server = Recorded::start(&[]).await;
+        let server = FakeForge::start(&[]).await;
         let error = server.client(Kind::Gitlab, "").page(None).await.unwrap_err();
         assert!(matches!(error, ForgeError::NotFound { .. }), "{error}");
     }
@@ -268,7 +268,7 @@ mod tests {
     #[tokio::test]
     async fn groups_have_groups_and_users_have_projects() {
         const OF_GROUP: &str = "/api/v4/groups/group%2Fsub/projects?per_page=100&order_by=id&sort=asc&include_subgroups=true&with_shared=false";
-        let server = Recorded::start_with(&[
+        let server = FakeForge::start_with(&[
             (OF_GROUP, 200, PROJECTS),
             ("/api/v4/users?username=ann", 200, r#"[{"id":9}]"#),
             ("/api/v4/users/9/projects?per_page=100&order_by=id&sort=asc", 200, PROJECTS),
@@ -283,7 +283,7 @@ mod tests {
             let [found] = &page.repositories[..] else { panic!("{page:?}") };
             assert_eq!(
                 (found.name.as_str(), found.shown_to, found.fork),
-                ("group/sub/client", ShownTo::Members, true)
+                ("group/sub/client", Visibility::Members, true)
             );
             match owner {
                 "group/sub" => assert_eq!(page.next, None),
@@ -294,13 +294,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn code_is_for_whom_the_project_shows_it_to() {
+    async fn readers_follow_the_access_level_of_the_repository() {
         const MEMBERS: &str = r#"[{"username":"Ann","state":"active","access_level":10,"membership_state":"active"},
             {"username":"bob","state":"active","access_level":30},
             {"username":"eve","state":"active","access_level":30,"membership_state":"awaiting"},
             {"username":"ted","state":"blocked","access_level":50},
             {"username":"joe","state":"active","access_level":5}]"#;
-        let server = Recorded::start(&[
+        let server = FakeForge::start(&[
             ("/api/v4/projects/1", 200, r#"{"id":1,"path_with_namespace":"a/b","http_url_to_repo":"","visibility":"public",
                 "repository_access_level":"private"}"#),
             ("/api/v4/projects/2", 200, r#"{"id":2,"path_with_namespace":"a/c","http_url_to_repo":"","visibility":"private",

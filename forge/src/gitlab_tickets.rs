@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use super::error::ForgeError;
 use super::gitlab::shown_to;
 use super::http::Http;
-use super::listed::{Listed, ShownTo};
+use super::repository::{ListedRepository, Visibility};
 use super::tickets::{Comment, Label, Milestone, Names, Ticket, TicketPage, Tickets, names_of};
 
 const SIZE: (&str, &str) = ("per_page", "100");
@@ -31,7 +31,7 @@ struct User {
 }
 
 #[derive(Deserialize)]
-struct Told {
+struct ApiIssue {
     iid: u64,
     title: String,
     #[serde(default)]
@@ -78,7 +78,7 @@ struct Note {
 
 /// Who may read the parts of a project: `enabled`, `private` or `disabled`.
 #[derive(Deserialize)]
-struct Parts {
+struct ProjectAccess {
     #[serde(default)]
     visibility: Option<String>,
     #[serde(default)]
@@ -93,7 +93,7 @@ fn login(user: Option<User>) -> String {
     user.map(|user| user.username).unwrap_or_default()
 }
 
-impl Told {
+impl ApiIssue {
     fn ticket(self, is_pull: bool) -> Ticket {
         let state = match self.state.as_str() {
             "opened" | "locked" if self.draft => "draft",
@@ -119,7 +119,7 @@ impl Told {
 }
 
 /// Returns the list of issues or merge requests, with parameters that omit confidential ones.
-fn place(is_pull: bool) -> (&'static str, &'static [(&'static str, &'static str)]) {
+fn list_path(is_pull: bool) -> (&'static str, &'static [(&'static str, &'static str)]) {
     match is_pull {
         true => ("merge_requests", &[("state", "all"), ("scope", "all")]),
         false => ("issues", &[("state", "all"), ("scope", "all"), ("confidential", "false")]),
@@ -128,8 +128,9 @@ fn place(is_pull: bool) -> (&'static str, &'static [(&'static str, &'static str)
 
 impl GitlabTickets<'_> {
     /// Returns whether everyone who sees a project may read its issues, and its merge requests.
-    async fn shown(&self, repository: &Listed) -> Result<[bool; 2], ForgeError> {
-        let found: Option<Parts> = self.http.get(&["projects", &repository.id], &[]).await?;
+    async fn visible_lists(&self, repository: &ListedRepository) -> Result<[bool; 2], ForgeError> {
+        let found: Option<ProjectAccess> =
+            self.http.get(&["projects", &repository.id], &[]).await?;
         let Some(found) = found else { return Ok([false; 2]) };
         let shown_to =
             shown_to(found.visibility.as_deref(), found.repository_access_level.as_deref());
@@ -141,7 +142,7 @@ impl GitlabTickets<'_> {
         // Guests can read issues that are restricted to members, but not such merge requests.
         Ok([
             is_shown(found.issues_access_level, shown_to.has_readers()),
-            is_shown(found.merge_requests_access_level, shown_to == ShownTo::Members),
+            is_shown(found.merge_requests_access_level, shown_to == Visibility::Members),
         ])
     }
 }
@@ -150,20 +151,20 @@ impl GitlabTickets<'_> {
 impl Tickets for GitlabTickets<'_> {
     async fn page(
         &self,
-        repository: &Listed,
+        repository: &ListedRepository,
         since: Option<&str>,
         after: Option<&str>,
     ) -> Result<TicketPage, ForgeError> {
         let merges = after.and_then(|after| after.strip_prefix(OF_MERGES));
         let is_pull = merges.is_some();
-        let [issues, merge_requests] = self.shown(repository).await?;
+        let [issues, merge_requests] = self.visible_lists(repository).await?;
         let is_shown = if is_pull { merge_requests } else { issues };
-        let (kind, parameters) = place(is_pull);
+        let (kind, parameters) = list_path(is_pull);
         let mut query = [parameters, &[SIZE]].concat();
         query.extend(since.map(|since| ("updated_after", since)));
         let path = ["projects", &repository.id, kind];
         let part = match is_shown {
-            true => self.http.part::<Told>(&path, &query, merges.or(after)).await?,
+            true => self.http.list_page::<ApiIssue>(&path, &query, merges.or(after)).await?,
             false => None,
         };
         let (at, found, next) = match part {
@@ -178,10 +179,12 @@ impl Tickets for GitlabTickets<'_> {
         Ok(TicketPage { at, tickets: tickets.map(|told| told.ticket(is_pull)).collect(), next })
     }
 
-    async fn count(&self, repository: &Listed) -> Result<Option<u64>, ForgeError> {
+    async fn count(&self, repository: &ListedRepository) -> Result<Option<u64>, ForgeError> {
         let mut total = 0;
-        for (is_pull, is_shown) in [false, true].into_iter().zip(self.shown(repository).await?) {
-            let (kind, parameters) = place(is_pull);
+        for (is_pull, is_shown) in
+            [false, true].into_iter().zip(self.visible_lists(repository).await?)
+        {
+            let (kind, parameters) = list_path(is_pull);
             let query = [parameters, &[(SIZE.0, "1")]].concat();
             if is_shown {
                 let count = self.http.count(&["projects", &repository.id, kind], &query).await?;
@@ -192,24 +195,28 @@ impl Tickets for GitlabTickets<'_> {
         Ok(Some(total))
     }
 
-    async fn one(&self, repository: &Listed, key: u64) -> Result<Option<Ticket>, ForgeError> {
+    async fn one(
+        &self,
+        repository: &ListedRepository,
+        key: u64,
+    ) -> Result<Option<Ticket>, ForgeError> {
         let is_pull = key >= MERGE_REQUESTS;
-        let [issues, merge_requests] = self.shown(repository).await?;
+        let [issues, merge_requests] = self.visible_lists(repository).await?;
         if !(if is_pull { merge_requests } else { issues }) {
             return Ok(None);
         }
         let number = (key % MERGE_REQUESTS).to_string();
-        let path = ["projects", &repository.id, place(is_pull).0, &number];
-        let found: Option<Told> = self.http.get(&path, &[]).await?;
+        let path = ["projects", &repository.id, list_path(is_pull).0, &number];
+        let found: Option<ApiIssue> = self.http.get(&path, &[]).await?;
         Ok(found.filter(|told| !told.confidential).map(|told| told.ticket(is_pull)))
     }
 
     async fn comments(
         &self,
-        repository: &Listed,
+        repository: &ListedRepository,
         ticket: &Ticket,
     ) -> Result<Vec<Comment>, ForgeError> {
-        let (kind, number) = (place(ticket.is_pull).0, ticket.number.to_string());
+        let (kind, number) = (list_path(ticket.is_pull).0, ticket.number.to_string());
         let path = ["projects", &repository.id, kind, &number, "notes"];
         let query = [("sort", "asc"), ("order_by", "created_at"), SIZE];
         let found: Option<Vec<Note>> = self.http.all(&path, &query).await?;
@@ -224,7 +231,7 @@ impl Tickets for GitlabTickets<'_> {
         Ok(found.map(comment).collect())
     }
 
-    async fn names(&self, repository: &Listed) -> Result<Option<Names>, ForgeError> {
+    async fn names(&self, repository: &ListedRepository) -> Result<Option<Names>, ForgeError> {
         let of = |list| ["projects", &*repository.id, list];
         let inherited = [("include_ancestor_groups", "true"), SIZE];
         let labels: Option<Vec<Label>> = self.http.all(&of("labels"), &inherited).await?;
@@ -243,7 +250,7 @@ impl Tickets for GitlabTickets<'_> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::super::Kind;
-    use super::super::testing::Recorded;
+    use super::super::testing::FakeForge;
 
     /// Responses as in GitLab's documentation of its APIs for projects, issues, merge requests and notes.
     const PROJECT: &str = r#"{"id":4,"path_with_namespace":"group/sub/client","visibility":"public","archived":false,
@@ -266,8 +273,8 @@ mod tests {
         {"id":3,"body":"for members","author":{"username":"bob"},"created_at":"2013-10-02T09:56:03Z","internal":true}]"#;
 
     #[tokio::test]
-    async fn what_everyone_may_read_is_read() {
-        let server = Recorded::start(&[
+    async fn public_issues_and_merge_requests_are_read() {
+        let server = FakeForge::start(&[
             ("/api/v4/projects/4", 200, PROJECT),
             ("/api/v4/projects/4/issues?state=all&scope=all&confidential=false&per_page=100&updated_after=T", 200, ISSUES),
             ("/api/v4/projects/4/issues?state=all&scope=all&confidential=false&per_page=100&updated_after=T&page=2", 200, "[]"),
@@ -304,7 +311,7 @@ mod tests {
     async fn issues_that_only_members_read_are_not_read() {
         const MEMBERS: &str = r#"{"id":4,"path_with_namespace":"g/c","http_url_to_repo":"","visibility":"public",
             "issues_access_level":"private","merge_requests_access_level":"disabled"}"#;
-        let server = Recorded::start(&[
+        let server = FakeForge::start(&[
             ("/api/v4/projects/4", 200, MEMBERS),
             (
                 "/api/v4/projects/4/issues?state=all&scope=all&confidential=false&per_page=100",
@@ -326,7 +333,7 @@ mod tests {
     async fn issues_of_code_for_members_are_for_the_same_members() {
         const MEMBERS: &str = r#"{"id":4,"path_with_namespace":"g/c","http_url_to_repo":"","visibility":"public",
             "repository_access_level":"private","issues_access_level":"private","merge_requests_access_level":"private"}"#;
-        let server = Recorded::start(&[
+        let server = FakeForge::start(&[
             ("/api/v4/projects/4", 200, MEMBERS),
             (
                 "/api/v4/projects/4/issues?state=all&scope=all&confidential=false&per_page=100",

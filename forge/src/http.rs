@@ -20,17 +20,17 @@ use time::format_description::well_known::Rfc2822;
 use url::Url;
 
 use super::address::{Address, Kind};
-use super::answers::{self, Answer, Answers};
+use super::cache::{self, CachedResponse, ResponseCache};
 use super::error::{ForgeError, quoted};
-use super::pages::{self, Entries, Part};
+use super::pages::{self, Entries, ListPage};
 
 const CONNECT_DEADLINE: Duration = Duration::from_secs(10);
 /// Deadline for a complete response. Large instances take long to produce a page.
-const ANSWER_DEADLINE: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Largest response, in bytes. A hundred repositories with long descriptions take half a MiB.
-const MAX_ANSWER: usize = 16 << 20;
+const MAX_RESPONSE_BYTES: usize = 16 << 20;
 /// Bytes that are read of an error response.
-const MAX_TOLD: usize = 16 << 10;
+const MAX_ERROR_BYTES: usize = 16 << 10;
 /// Longest message of a forge that errors quote, in characters.
 const MAX_MESSAGE: usize = 200;
 /// Maximum number of pages that are read of a list.
@@ -53,12 +53,12 @@ pub struct Login {
 
 /// Options for the connection to a forge.
 #[derive(Clone, Debug, Default)]
-pub struct Access {
+pub struct ClientOptions {
     pub login: Option<Login>,
     /// Whether the forge's host must have a public address.
     pub public_only: bool,
     /// Cache for conditional requests; without it, every response is sent in full.
-    pub answers: Option<Answers>,
+    pub answers: Option<ResponseCache>,
 }
 
 pub(crate) struct Http {
@@ -66,7 +66,7 @@ pub(crate) struct Http {
     kind: Kind,
     server: Url,
     base: Url,
-    access: Access,
+    access: ClientOptions,
 }
 
 struct Reply {
@@ -77,14 +77,14 @@ struct Reply {
 }
 
 impl Http {
-    pub(crate) fn new(address: &Address, access: Access) -> Result<Self, ForgeError> {
+    pub(crate) fn new(address: &Address, access: ClientOptions) -> Result<Self, ForgeError> {
         let base = base_of(address);
         let failed = |reason: String| ForgeError::Unreachable { url: base.to_string(), reason };
         let tls = trusted::client_config().map_err(failed)?;
         let mut builder = Client::builder()
             .user_agent(concat!("aeterna/", env!("CARGO_PKG_VERSION")))
             .connect_timeout(CONNECT_DEADLINE)
-            .timeout(ANSWER_DEADLINE)
+            .timeout(RESPONSE_TIMEOUT)
             .tls_backend_preconfigured(tls)
             // A redirect could send the credential to another host.
             .redirect(Policy::none());
@@ -123,13 +123,13 @@ impl Http {
     }
 
     /// Reads a page of a list; `None` if the list does not exist. `query` selects the first page, and `after` is
-    /// [`Part::next`] of the previous one.
-    pub(crate) async fn part<T: DeserializeOwned>(
+    /// [`ListPage::next`] of the previous one.
+    pub(crate) async fn list_page<T: DeserializeOwned>(
         &self,
         path: &[&str],
         query: &[(&str, &str)],
         after: Option<&str>,
-    ) -> Result<Option<Part<T>>, ForgeError> {
+    ) -> Result<Option<ListPage<T>>, ForgeError> {
         let mut url = self.url(path, query);
         // Cursors of the last release only contain a page number. They restart the list.
         if let Some(after) = after.filter(|after| after.contains('=')) {
@@ -140,7 +140,7 @@ impl Http {
         let entries: Entries<T> = parse(&url, &reply.body)?;
         let next = entries.next(self.kind, &url, text(LINK.as_str()));
         let at = text(DATE.as_str()).and_then(|date| OffsetDateTime::parse(date, &Rfc2822).ok());
-        Ok(Some(Part {
+        Ok(Some(ListPage {
             at: at.unwrap_or_else(OffsetDateTime::now_utc),
             entries: entries.all,
             next,
@@ -155,7 +155,7 @@ impl Http {
     ) -> Result<Option<Vec<T>>, ForgeError> {
         let (mut all, mut next) = (Vec::new(), None);
         for _ in 0..MAX_PAGES {
-            let Some(part) = self.part(path, query, next.as_deref()).await? else {
+            let Some(part) = self.list_page(path, query, next.as_deref()).await? else {
                 return Ok(None);
             };
             all.extend(part.entries);
@@ -175,7 +175,9 @@ impl Http {
         query: &[(&str, &str)],
     ) -> Result<Option<u64>, ForgeError> {
         let url = self.url(path, query);
-        let Some(reply) = self.ask(Method::GET, &url, None, None).await? else { return Ok(None) };
+        let Some(reply) = self.execute(Method::GET, &url, None, None).await? else {
+            return Ok(None);
+        };
         let found: Entries<Value> = parse(&url, &reply.body)?;
         Ok(pages::total(&reply.headers, found.all.len() as u64))
     }
@@ -183,10 +185,10 @@ impl Http {
     /// Reads a URL of the API, from the cache if the forge reports no change.
     async fn read(&self, url: &Url) -> Result<Option<Reply>, ForgeError> {
         let answers = self.access.answers.as_ref();
-        let kept = answers.map(|all| (all, answers::key(url, self.access.login.as_ref())));
+        let kept = answers.map(|all| (all, cache::key(url, self.access.login.as_ref())));
         let known = kept.as_ref().and_then(|(all, key)| all.find(key));
         let tag = known.as_ref().map(|known| &known.tag);
-        let Some(mut reply) = self.ask(Method::GET, url, None, tag).await? else {
+        let Some(mut reply) = self.execute(Method::GET, url, None, tag).await? else {
             return Ok(None);
         };
         if let Some(known) = known.filter(|_| reply.is_unchanged) {
@@ -195,7 +197,7 @@ impl Http {
             reply.headers.extend(known.links.map(|links| (LINK, links)));
         } else if let (Some((all, key)), Some(tag)) = (kept, reply.headers.get(ETAG)) {
             let links = reply.headers.get(LINK).cloned();
-            all.keep(key, Answer { tag: tag.clone(), links, body: reply.body.clone() });
+            all.keep(key, CachedResponse { tag: tag.clone(), links, body: reply.body.clone() });
         }
         Ok(Some(reply))
     }
@@ -207,12 +209,12 @@ impl Http {
         path: &[&str],
         body: Option<&Value>,
     ) -> Result<Option<()>, ForgeError> {
-        Ok(self.ask(method, &self.url(path, &[]), body, None).await?.map(drop))
+        Ok(self.execute(method, &self.url(path, &[]), body, None).await?.map(drop))
     }
 
     /// Reads the text at the address itself.
     pub(crate) async fn text(&self) -> Result<Option<Vec<u8>>, ForgeError> {
-        Ok(self.ask(Method::GET, &self.base, None, None).await?.map(|reply| reply.body))
+        Ok(self.execute(Method::GET, &self.base, None, None).await?.map(|reply| reply.body))
     }
 
     fn url(&self, path: &[&str], query: &[(&str, &str)]) -> Url {
@@ -227,7 +229,7 @@ impl Http {
     }
 
     /// Sends a request. With an entity tag, the forge only sends a body that has changed.
-    async fn ask(
+    async fn execute(
         &self,
         method: Method,
         url: &Url,
@@ -270,8 +272,8 @@ impl Http {
         let headers = response.headers().clone();
         let mut body = Vec::new();
         while let Some(chunk) = response.chunk().await.map_err(failed)? {
-            if body.len() + chunk.len() > MAX_ANSWER {
-                let reason = format!("more than {MAX_ANSWER} bytes");
+            if body.len() + chunk.len() > MAX_RESPONSE_BYTES {
+                let reason = format!("more than {MAX_RESPONSE_BYTES} bytes");
                 return Err(ForgeError::Unexpected { url, reason });
             }
             body.extend_from_slice(&chunk);
@@ -367,7 +369,7 @@ async fn message(mut response: Response) -> String {
     let mut body = Vec::new();
     // If the message is unreadable, the status alone has to do.
     while let Ok(Some(chunk)) = response.chunk().await
-        && body.len() < MAX_TOLD
+        && body.len() < MAX_ERROR_BYTES
     {
         body.extend_from_slice(&chunk);
     }
@@ -447,7 +449,9 @@ mod tests {
     #[tokio::test]
     async fn names_of_this_machine_are_refused_where_addresses_are_public() {
         let address = Address::new(Kind::Gitea, "http://localhost:1/acme", true).unwrap();
-        let http = Http::new(&address, Access { public_only: true, ..Access::default() }).unwrap();
+        let http =
+            Http::new(&address, ClientOptions { public_only: true, ..ClientOptions::default() })
+                .unwrap();
         let error = http.get::<Value>(&["version"], &[]).await.unwrap_err();
         assert!(matches!(error, ForgeError::Refused(_)), "{error}");
     }

@@ -4,8 +4,9 @@
 
 mod accounts;
 mod address;
-mod answers;
 mod bitbucket;
+mod cache;
+mod compat;
 mod error;
 mod gitea;
 mod github;
@@ -14,9 +15,9 @@ mod gitlab_tickets;
 mod hooks;
 mod http;
 mod list;
-mod listed;
 mod members;
 mod pages;
+mod repository;
 #[cfg(test)]
 mod testing;
 mod tickets;
@@ -28,11 +29,14 @@ use url::Url;
 
 pub use accounts::Account;
 pub use address::{Address, AddressError, Kind};
-pub use answers::Answers;
+pub use cache::ResponseCache;
 pub use error::ForgeError;
-pub use http::{Access, Login};
-pub use listed::{Listed, Page, Readers, ShownTo};
+pub use http::{ClientOptions, Login};
+pub use repository::{ListedRepository, Page, Readers, Visibility};
 pub use tickets::{Comment, Names, Ticket, TicketPage, Tickets};
+
+#[doc(hidden)]
+pub use crate::compat::root::*;
 
 #[async_trait]
 pub trait Forge: Send + Sync {
@@ -44,13 +48,13 @@ pub trait Forge: Send + Sync {
     ///
     /// # Errors
     /// If the error [is about the repository](ForgeError::is_about_repository), others can still be read.
-    async fn repository(&self, id: &str) -> Result<Option<Listed>, ForgeError>;
+    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError>;
 
-    /// Returns who may read a repository that [`ShownTo::has_readers`].
+    /// Returns who may read a repository that [`Visibility::has_readers`].
     ///
     /// # Errors
-    /// As for [`Forge::repository`], and always for forges that do not reveal readers: see [`Kind::tells_readers`].
-    async fn readers(&self, repository: &Listed) -> Result<Readers, ForgeError>;
+    /// As for [`Forge::repository`], and always for forges that do not reveal readers: see [`Kind::reveals_readers`].
+    async fn readers(&self, repository: &ListedRepository) -> Result<Readers, ForgeError>;
 
     /// Returns a client for issues and pull requests; `None` if they are not supported for this kind of forge.
     fn tickets(&self) -> Option<Box<dyn Tickets + '_>> {
@@ -73,7 +77,7 @@ pub trait Forge: Send + Sync {
     async fn remove_webhook(&self, url: &Url) -> Result<(), ForgeError>;
 }
 
-pub fn open(address: &Address, access: Access) -> Result<Box<dyn Forge>, ForgeError> {
+pub fn open(address: &Address, access: ClientOptions) -> Result<Box<dyn Forge>, ForgeError> {
     let http = http::Http::new(address, access)?;
     let owner = address.owner.clone();
     Ok(match address.kind {

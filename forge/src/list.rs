@@ -8,7 +8,7 @@ use url::Url;
 use super::Forge;
 use super::error::ForgeError;
 use super::http::Http;
-use super::listed::{Listed, Page, Readers, ShownTo};
+use super::repository::{ListedRepository, Page, Readers, Visibility};
 
 /// Longest part of a name, in characters.
 const MAX_PART: usize = 100;
@@ -22,24 +22,24 @@ impl List {
         Self { http }
     }
 
-    async fn all(&self) -> Result<Vec<Listed>, ForgeError> {
+    async fn all(&self) -> Result<Vec<ListedRepository>, ForgeError> {
         let text = self.http.text().await?.ok_or_else(|| self.http.no_owner("list"))?;
         Ok(read(&String::from_utf8_lossy(&text)))
     }
 }
 
 /// Parses a list. Lines that begin with `#` are comments.
-fn read(text: &str) -> Vec<Listed> {
+fn read(text: &str) -> Vec<ListedRepository> {
     let lines =
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let repositories = lines.map(|line| {
         let url = without_login(line);
-        Listed {
+        ListedRepository {
             id: url.clone(),
             name: name_of(&url),
             url,
             // The visibility is unknown, so the strictest one applies.
-            shown_to: ShownTo::Members,
+            shown_to: Visibility::Members,
             fork: false,
             archived: false,
             empty: false,
@@ -97,11 +97,11 @@ impl Forge for List {
         Ok(Page { repositories: self.all().await?, next: None })
     }
 
-    async fn repository(&self, id: &str) -> Result<Option<Listed>, ForgeError> {
+    async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError> {
         Ok(self.all().await?.into_iter().find(|listed| listed.id == id))
     }
 
-    async fn readers(&self, _: &Listed) -> Result<Readers, ForgeError> {
+    async fn readers(&self, _: &ListedRepository) -> Result<Readers, ForgeError> {
         Err(self.http.no_owner("names of users"))
     }
 

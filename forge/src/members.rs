@@ -9,7 +9,7 @@ use super::error::ForgeError;
 use super::http::Http;
 
 #[derive(Deserialize)]
-struct Login {
+struct Member {
     login: String,
 }
 
@@ -19,15 +19,15 @@ pub(crate) async fn logins(
     path: &[&str],
     query: &[(&str, &str)],
 ) -> Result<Option<BTreeSet<String>>, ForgeError> {
-    let found: Option<Vec<Login>> = http.all(path, query).await?;
+    let found: Option<Vec<Member>> = http.all(path, query).await?;
     Ok(found.map(|found| found.into_iter().map(|one| one.login.to_lowercase()).collect()))
 }
 
 /// Cached members by the path of their list.
 #[derive(Default)]
-pub(crate) struct Members(Mutex<HashMap<String, BTreeSet<String>>>);
+pub(crate) struct MemberCache(Mutex<HashMap<String, BTreeSet<String>>>);
 
-impl Members {
+impl MemberCache {
     pub(crate) async fn of(
         &self,
         http: &Http,

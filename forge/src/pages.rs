@@ -18,7 +18,7 @@ use super::address::Kind;
 const LARGEST: usize = 100;
 
 /// A page of a list.
-pub(crate) struct Part<T> {
+pub(crate) struct ListPage<T> {
     /// Time of the response by the forge's clock.
     pub(crate) at: OffsetDateTime,
     pub(crate) entries: Vec<T>,
@@ -91,12 +91,12 @@ impl<T> Entries<T> {
             Kind::Gitlab => links.is_some() || self.all.is_empty(),
             Kind::Bitbucket | Kind::List => true,
         };
-        (!is_last).then(|| following(asked))
+        (!is_last).then(|| next_page_query(asked))
     }
 }
 
 /// Returns the query of a URL with the next page number.
-fn following(asked: &Url) -> String {
+fn next_page_query(asked: &Url) -> String {
     let number = asked.query_pairs().find(|(name, _)| name == "page");
     let number = number.and_then(|(_, number)| number.parse::<u32>().ok()).unwrap_or(1);
     let mut next = asked.clone();

@@ -7,29 +7,29 @@ use aeterna_access::token::Secret;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
-use super::{Access, Address, Answers, Forge, Kind, Login, open};
+use super::{Address, ClientOptions, Forge, Kind, Login, ResponseCache, open};
 
 /// Path with query, status and body of each response.
-type Told = &'static [(&'static str, u16, &'static str)];
+type Responses = &'static [(&'static str, u16, &'static str)];
 /// Path with query, and a header of the response.
 type Headers = &'static [(&'static str, &'static str)];
 
 /// The fake forge. It stops with the test's runtime.
-pub(crate) struct Recorded {
+pub(crate) struct FakeForge {
     pub(crate) url: String,
     /// Request lines with their `Authorization` header.
     pub(crate) asked: Arc<Mutex<Vec<String>>>,
     /// Status of each response that was sent.
     pub(crate) statuses: Arc<Mutex<Vec<u16>>>,
-    pub(crate) answers: Arc<Mutex<Told>>,
+    pub(crate) answers: Arc<Mutex<Responses>>,
 }
 
-impl Recorded {
-    pub(crate) async fn start(answers: Told) -> Self {
+impl FakeForge {
+    pub(crate) async fn start(answers: Responses) -> Self {
         Self::start_with(answers, &[]).await
     }
 
-    pub(crate) async fn start_with(answers: Told, headers: Headers) -> Self {
+    pub(crate) async fn start_with(answers: Responses, headers: Headers) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let asked = Arc::new(Mutex::new(Vec::new()));
@@ -86,11 +86,14 @@ impl Recorded {
         &self,
         kind: Kind,
         owner: &str,
-        answers: Option<Answers>,
+        answers: Option<ResponseCache>,
     ) -> Box<dyn Forge> {
         let address = Address::new(kind, &format!("{}/{owner}", self.url), true).unwrap();
-        open(&address, Access { login: Some(login("x-access-token")), public_only: false, answers })
-            .unwrap()
+        open(
+            &address,
+            ClientOptions { login: Some(login("x-access-token")), public_only: false, answers },
+        )
+        .unwrap()
     }
 }
 

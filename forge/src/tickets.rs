@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 
 use super::error::ForgeError;
 use super::http::Http;
-use super::listed::Listed;
+use super::repository::ListedRepository;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ticket {
@@ -57,26 +57,30 @@ pub trait Tickets: Send + Sync {
     /// omits older changes. `after` is [`TicketPage::next`] of the previous page.
     async fn page(
         &self,
-        repository: &Listed,
+        repository: &ListedRepository,
         since: Option<&str>,
         after: Option<&str>,
     ) -> Result<TicketPage, ForgeError>;
 
     /// Returns the number of issues and pull requests, if the forge reveals it.
-    async fn count(&self, repository: &Listed) -> Result<Option<u64>, ForgeError>;
+    async fn count(&self, repository: &ListedRepository) -> Result<Option<u64>, ForgeError>;
 
     /// Returns an issue or pull request by its key, if it exists.
-    async fn one(&self, repository: &Listed, key: u64) -> Result<Option<Ticket>, ForgeError>;
+    async fn one(
+        &self,
+        repository: &ListedRepository,
+        key: u64,
+    ) -> Result<Option<Ticket>, ForgeError>;
 
     /// Returns the comments on an issue or pull request.
     async fn comments(
         &self,
-        repository: &Listed,
+        repository: &ListedRepository,
         ticket: &Ticket,
     ) -> Result<Vec<Comment>, ForgeError>;
 
     /// Returns the labels and milestones that a repository's issues can have; `None` if the forge does not list them.
-    async fn names(&self, repository: &Listed) -> Result<Option<Names>, ForgeError>;
+    async fn names(&self, repository: &ListedRepository) -> Result<Option<Names>, ForgeError>;
 
     /// Returns the key of an issue or pull request. It is the number, unless the forge numbers the two separately.
     fn key(&self, _is_pull: bool, number: u64) -> u64 {
@@ -125,7 +129,7 @@ struct Pull {
 }
 
 #[derive(Deserialize)]
-struct Told {
+struct ApiIssue {
     number: u64,
     title: String,
     #[serde(default)]
@@ -153,12 +157,12 @@ struct Told {
 }
 
 #[derive(Deserialize)]
-struct Named {
+struct RepositoryName {
     full_name: String,
 }
 
 #[derive(Deserialize)]
-struct ToldComment {
+struct ApiComment {
     #[serde(default)]
     user: Option<User>,
     #[serde(default)]
@@ -171,8 +175,8 @@ fn login(user: Option<User>) -> String {
     user.map(|user| user.login).unwrap_or_default()
 }
 
-impl From<Told> for Ticket {
-    fn from(told: Told) -> Self {
+impl From<ApiIssue> for Ticket {
+    fn from(told: ApiIssue) -> Self {
         let pull = told.pull_request.as_ref();
         let is_merged = pull.is_some_and(|pull| pull.merged || pull.merged_at.is_some());
         let is_draft = told.draft || pull.is_some_and(|pull| pull.draft);
@@ -212,8 +216,9 @@ pub(crate) struct Issues<'a> {
 
 impl Issues<'_> {
     /// Returns whether a repository still has its name. If not, its issues may be in another repository now.
-    async fn is_called(&self, repository: &Listed) -> Result<bool, ForgeError> {
-        let found: Option<Named> = self.http.get(&["repositories", &repository.id], &[]).await?;
+    async fn still_has_name(&self, repository: &ListedRepository) -> Result<bool, ForgeError> {
+        let found: Option<RepositoryName> =
+            self.http.get(&["repositories", &repository.id], &[]).await?;
         Ok(found.is_some_and(|found| found.full_name == repository.name))
     }
 }
@@ -222,7 +227,7 @@ impl Issues<'_> {
 impl Tickets for Issues<'_> {
     async fn page(
         &self,
-        repository: &Listed,
+        repository: &ListedRepository,
         since: Option<&str>,
         after: Option<&str>,
     ) -> Result<TicketPage, ForgeError> {
@@ -230,7 +235,7 @@ impl Tickets for Issues<'_> {
         let mut query = vec![("state", "all"), self.size];
         query.extend(since.map(|since| ("since", since)));
         let path = ["repos", owner, name, "issues"];
-        let Some(part) = self.http.part::<Told>(&path, &query, after).await? else {
+        let Some(part) = self.http.list_page::<ApiIssue>(&path, &query, after).await? else {
             // The list does not exist if issues are turned off.
             return Ok(TicketPage {
                 at: OffsetDateTime::now_utc(),
@@ -242,17 +247,21 @@ impl Tickets for Issues<'_> {
         Ok(TicketPage { at: part.at, tickets, next: part.next })
     }
 
-    async fn count(&self, repository: &Listed) -> Result<Option<u64>, ForgeError> {
+    async fn count(&self, repository: &ListedRepository) -> Result<Option<u64>, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
         let query = [("state", "all"), (self.size.0, "1")];
         self.http.count(&["repos", owner, name, "issues"], &query).await
     }
 
-    async fn one(&self, repository: &Listed, number: u64) -> Result<Option<Ticket>, ForgeError> {
+    async fn one(
+        &self,
+        repository: &ListedRepository,
+        number: u64,
+    ) -> Result<Option<Ticket>, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
         let path = ["repos", owner, name, "issues", &number.to_string()];
-        let found: Option<Told> = match self.http.get(&path, &[]).await {
-            Err(ForgeError::Moved { .. }) if self.is_called(repository).await? => None,
+        let found: Option<ApiIssue> = match self.http.get(&path, &[]).await {
+            Err(ForgeError::Moved { .. }) if self.still_has_name(repository).await? => None,
             found => found?,
         };
         Ok(found.filter(|found| found.number == number).map(Ticket::from))
@@ -260,16 +269,16 @@ impl Tickets for Issues<'_> {
 
     async fn comments(
         &self,
-        repository: &Listed,
+        repository: &ListedRepository,
         ticket: &Ticket,
     ) -> Result<Vec<Comment>, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
         let path = ["repos", owner, name, "issues", &ticket.number.to_string(), "comments"];
-        let found: Option<Vec<ToldComment>> = match self.has_pages_of_comments {
+        let found: Option<Vec<ApiComment>> = match self.has_pages_of_comments {
             true => self.http.all(&path, &[self.size]).await?,
             false => self.http.get(&path, &[]).await?,
         };
-        let comment = |told: ToldComment| Comment {
+        let comment = |told: ApiComment| Comment {
             author: login(told.user),
             created_at: told.created_at,
             body: told.body.unwrap_or_default(),
@@ -277,7 +286,7 @@ impl Tickets for Issues<'_> {
         Ok(found.unwrap_or_default().into_iter().map(comment).collect())
     }
 
-    async fn names(&self, repository: &Listed) -> Result<Option<Names>, ForgeError> {
+    async fn names(&self, repository: &ListedRepository) -> Result<Option<Names>, ForgeError> {
         let (owner, name) = repository.name.split_once('/').unwrap_or_default();
         let labels = self.http.all(&["repos", owner, name, "labels"], &[self.size]).await?;
         let Some(mut labels): Option<Vec<Label>> = labels else { return Ok(None) };
@@ -294,8 +303,8 @@ impl Tickets for Issues<'_> {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use super::super::testing::Recorded;
-    use super::super::{Kind, ShownTo};
+    use super::super::testing::FakeForge;
+    use super::super::{Kind, Visibility};
     use super::*;
 
     const ISSUES: &str = r#"[
@@ -307,12 +316,12 @@ mod tests {
          "created_at": "2026-01-02T03:04:05Z", "updated_at": "2026-01-02T03:04:05Z", "comments": 1}]"#;
     const COMMENTS: &str = r#"[{"user": {"login": "ann"}, "body": "Here, too.", "created_at": "2026-01-02T03:04:05Z"}]"#;
 
-    fn repository() -> Listed {
-        Listed {
+    fn repository() -> ListedRepository {
+        ListedRepository {
             id: "1".to_owned(),
             name: "o/r".to_owned(),
             url: String::new(),
-            shown_to: ShownTo::Everyone,
+            shown_to: Visibility::Everyone,
             fork: false,
             archived: false,
             empty: false,
@@ -326,7 +335,7 @@ mod tests {
 
     #[tokio::test]
     async fn issues_and_pull_requests_are_read_with_their_comments() {
-        let forge = Recorded::start(&[
+        let forge = FakeForge::start(&[
             ("/api/v1/repos/o/r/issues?state=all&limit=50&since=T", 200, ISSUES),
             ("/api/v1/repos/o/r/issues?state=all&limit=50&since=T&page=2", 200, "[]"),
             ("/api/v1/repos/o/r/issues/7/comments", 200, COMMENTS),
@@ -371,7 +380,7 @@ mod tests {
     async fn links_lead_through_a_long_list() {
         const FIRST: &str = "/api/v3/repos/o/r/issues?state=all&per_page=100";
         const ONE: &str = "/api/v3/repos/o/r/issues?state=all&per_page=1";
-        let server = Recorded::start_with(
+        let server = FakeForge::start_with(
             &[
                 (FIRST, 200, ISSUES),
                 // GitHub answers requests with page numbers like this.
@@ -397,8 +406,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_transferred_issue_is_not_there() {
-        let server = Recorded::start(&[
+    async fn a_transferred_issue_is_not_found() {
+        let server = FakeForge::start(&[
             ("/api/v3/repos/o/r/issues/7", 301, ""),
             ("/api/v3/repositories/1", 200, r#"{"full_name":"o/r"}"#),
         ])

@@ -10,6 +10,9 @@ use serde::Deserialize;
 use super::address::Kind;
 use super::gitlab_tickets::merge_request;
 
+#[doc(hidden)]
+pub use crate::compat::webhook::*;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     /// Commits were pushed, or branches or tags were created or deleted.
@@ -68,7 +71,7 @@ pub struct Request<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
     /// The signature matches no secret of the connection.
-    #[error("the message is not signed with the secret that `aeterna connect show` tells")]
+    #[error("the message is not signed with the secret that `aeterna connect show` prints")]
     NotSigned,
     /// The signature is valid, but the body is neither JSON nor a form that contains JSON.
     #[error(
@@ -80,8 +83,9 @@ pub enum RequestError {
 impl Request<'_> {
     /// Verifies the signature with any of the secrets and parses the message.
     pub fn read(&self, kind: Kind, secrets: &[Secret]) -> Result<Message, RequestError> {
-        let is_signed =
-            |body: &[u8]| secrets.iter().any(|secret| is_genuine(kind, secret, self.proof, body));
+        let is_signed = |body: &[u8]| {
+            secrets.iter().any(|secret| verify_signature(kind, secret, self.proof, body))
+        };
         let payload = || self.payload().ok_or(RequestError::NotRead);
         // Gitea signs the JSON inside a form; the others sign the body as sent.
         let payload = match is_signed(self.body) {
@@ -115,7 +119,7 @@ impl Request<'_> {
 
 /// Verifies the signature of a body, with a comparison in constant time. People may have configured the secret at the
 /// forge with the line break at the end of its file, so that is accepted, too.
-pub fn is_genuine(kind: Kind, secret: &Secret, proof: &str, body: &[u8]) -> bool {
+pub fn verify_signature(kind: Kind, secret: &Secret, proof: &str, body: &[u8]) -> bool {
     let secret = secret.expose();
     match kind {
         // GitLab sends the secret instead of a signature.
@@ -195,7 +199,7 @@ pub fn read(kind: Kind, event: &str, body: &[u8]) -> Option<Message> {
     let event_name = body.event_name.as_deref().or(body.object_kind.as_deref());
     let is_merge_request = event == "Merge Request Hook" || event_name == Some("merge_request");
     let known = match is_of_server {
-        true => event_of_server(event_name.unwrap_or_default()),
+        true => system_hook_event(event_name.unwrap_or_default()),
         false => known,
     };
     let id_of = |one: Repository| one.uuid.or(one.id.map(|id| id.to_string()));
@@ -267,7 +271,7 @@ fn event_of(kind: Kind, event: &str) -> Event {
 const SYSTEM_HOOK: &str = "System Hook";
 
 /// Returns the event in the body of a system hook's message.
-fn event_of_server(name: &str) -> Event {
+fn system_hook_event(name: &str) -> Event {
     match name {
         "push" | "tag_push" | "repository_update" => Event::Pushed,
         "merge_request" => Event::Discussed,
@@ -295,19 +299,19 @@ mod tests {
     const PROOF: &str = "sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17";
 
     #[test]
-    fn only_who_knows_the_secret_is_believed() {
+    fn only_a_valid_signature_is_accepted() {
         let secret = Secret::new("It's a Secret to Everybody");
         for kind in [Kind::Github, Kind::Gitea, Kind::Bitbucket] {
-            assert!(is_genuine(kind, &secret, PROOF, BODY));
-            assert!(is_genuine(kind, &secret, &PROOF[7..], BODY));
-            assert!(!is_genuine(kind, &secret, PROOF, b"Hello, World?"));
-            assert!(!is_genuine(kind, &Secret::new("other"), PROOF, BODY));
+            assert!(verify_signature(kind, &secret, PROOF, BODY));
+            assert!(verify_signature(kind, &secret, &PROOF[7..], BODY));
+            assert!(!verify_signature(kind, &secret, PROOF, b"Hello, World?"));
+            assert!(!verify_signature(kind, &Secret::new("other"), PROOF, BODY));
             for proof in ["", "sha256=", "sha256=7", "sha256=zz", "757107"] {
-                assert!(!is_genuine(kind, &secret, proof, BODY), "{proof}");
+                assert!(!verify_signature(kind, &secret, proof, BODY), "{proof}");
             }
         }
-        assert!(is_genuine(Kind::Gitlab, &secret, secret.expose(), BODY));
-        assert!(!is_genuine(Kind::Gitlab, &secret, PROOF, BODY));
+        assert!(verify_signature(Kind::Gitlab, &secret, secret.expose(), BODY));
+        assert!(!verify_signature(Kind::Gitlab, &secret, PROOF, BODY));
     }
 
     fn proof(secret: &str, body: &str) -> String {

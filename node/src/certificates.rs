@@ -17,9 +17,9 @@ use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
 
 /// Share of a certificate's lifetime that is left when its renewal is late; cert-manager renews at
 /// a third.
-pub const LATE: f64 = 0.1;
+pub const RENEWAL_OVERDUE: f64 = 0.1;
 /// A time after the end of any certificate, as their years have four digits.
-const AFTER_ALL: Duration = Duration::from_secs(1 << 38);
+const FAR_FUTURE: Duration = Duration::from_secs(1 << 38);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Purpose {
@@ -56,7 +56,7 @@ impl Validity {
             Some(CertificateError::NotValidYetContext { not_before, .. }) => not_before.as_secs(),
             _ => 0,
         };
-        match refusal(AFTER_ALL) {
+        match refusal(FAR_FUTURE) {
             Some(CertificateError::ExpiredContext { not_after, .. }) => {
                 Ok(Self { begins, ends: not_after.as_secs() })
             }
@@ -87,7 +87,7 @@ pub fn note(
     match certificate.map(|certificate| Validity::of(certificate, provider)) {
         Some(Ok(validity)) => _ = IN_USE.lock().insert(purpose, validity),
         Some(Err(error)) => {
-            tracing::warn!(%error, ?purpose, "cannot read until when the certificate is valid");
+            tracing::warn!(%error, ?purpose, "cannot read the certificate's expiry");
         }
         None => {}
     }
@@ -96,7 +96,11 @@ pub fn note(
 /// Returns a warning for each certificate that has expired or will soon.
 pub fn warnings() -> Vec<String> {
     let now = now();
-    let late = IN_USE.lock().clone().into_iter().filter(|(_, validity)| validity.left(now) < LATE);
+    let late = IN_USE
+        .lock()
+        .clone()
+        .into_iter()
+        .filter(|(_, validity)| validity.left(now) < RENEWAL_OVERDUE);
     late.map(|(purpose, validity)| {
         let (of, settings) = match purpose {
             Purpose::Http => ("the HTTP API", "`http.tls_certificate`"),
@@ -104,14 +108,14 @@ pub fn warnings() -> Vec<String> {
         };
         let what = match validity.ends.checked_sub(now) {
             None | Some(0) => "has expired".to_owned(),
-            Some(left) => format!("expires in {}", spoken(left)),
+            Some(left) => format!("expires in {}", format_duration(left)),
         };
         format!("this node's certificate for {of} {what}: replace the file that {settings} names; it is read without a restart")
     })
     .collect()
 }
 
-fn spoken(seconds: u64) -> String {
+fn format_duration(seconds: u64) -> String {
     match seconds {
         0..120 => format!("{seconds} seconds"),
         120..7_200 => format!("{} minutes", seconds / 60),
@@ -168,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_says_when_it_is_valid() {
+    fn the_validity_of_a_certificate_is_read() {
         let provider = Arc::new(aws_lc_rs::default_provider());
         for (begins, ends) in
             [((1999, 1), (2001, 1)), ((2020, 1), (2020, 3)), ((2001, 1), (4000, 1))]

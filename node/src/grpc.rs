@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::name::NodeName;
-use aeterna_cluster::peers::{Answers, Caller as CallingNode};
+use aeterna_cluster::peers::{Caller as CallingNode, ControlService};
 use aeterna_cluster::shard_map::MAX_SHARDS;
 use aeterna_index::search::{Limits, SearchRequest, Visible};
 use aeterna_proto::node_server::Node;
@@ -27,11 +27,11 @@ use crate::telemetry::traces;
 
 /// How long another node's search part waits for a slot. It is short, as other nodes may hold the
 /// same shards.
-const PART_PATIENCE: Duration = Duration::from_secs(1);
+const PART_WAIT: Duration = Duration::from_secs(1);
 
 pub struct NodeService {
     cluster: Arc<Cluster>,
-    answers: Answers,
+    answers: ControlService,
     state: Arc<AppState>,
     router: Router,
     searches: Searches,
@@ -42,12 +42,12 @@ pub struct NodeService {
 type Searches = Arc<Mutex<HashMap<(NodeName, u64), mpsc::Sender<()>>>>;
 
 /// An entry in [`Searches`], removed on drop.
-struct MayResume {
+struct ResumeGuard {
     searches: Searches,
     key: (NodeName, u64),
 }
 
-impl MayResume {
+impl ResumeGuard {
     fn new(searches: &Searches, key: (NodeName, u64), more: mpsc::Sender<()>) -> Self {
         let all = &mut *searches.lock();
         all.insert(key.clone(), more);
@@ -55,7 +55,7 @@ impl MayResume {
     }
 }
 
-impl Drop for MayResume {
+impl Drop for ResumeGuard {
     fn drop(&mut self) {
         self.searches.lock().remove(&self.key);
     }
@@ -123,7 +123,7 @@ impl Node for NodeService {
         if message.shards.len() > MAX_SHARDS as usize {
             return Err(Status::invalid_argument("more shards are named than any cluster has"));
         }
-        let permit = permit_of(state, &state.parts, PART_PATIENCE).await.ok_or_else(|| {
+        let permit = permit_of(state, &state.parts, PART_WAIT).await.ok_or_else(|| {
             refused(Problem::too_many(format!(
                 "{} has {} parts of searches to do already (`search.concurrent_parts`)",
                 self.cluster.name(),
@@ -144,7 +144,7 @@ impl Node for NodeService {
             gather::start_part(here, &by, request, &wanted, Some(running))
         };
         let parts = span.in_scope(start);
-        let may_resume = pauses.then(|| MayResume::new(&self.searches, key, parts.more.clone()));
+        let may_resume = pauses.then(|| ResumeGuard::new(&self.searches, key, parts.more.clone()));
         let for_caller = state.access.is_on();
         let parts =
             stream::unfold((parts, may_resume), move |(mut parts, may_resume)| async move {

@@ -16,8 +16,8 @@ use aeterna_repo::{ManagerError, Observer, RemoteObserver, RepoManager, is_disk_
 use tokio::io::AsyncReadExt;
 use tokio_util::sync::CancellationToken;
 
-use self::database::OwnDatabase;
-pub use self::folders::{FolderError, Folders};
+use self::database::DatabaseLock;
+pub use self::folders::{FolderError, FolderLocks};
 use self::ports::{Ports, limits_of};
 use self::server_file::ServerFile;
 pub use self::server_file::{SERVER_FILE, ServerFacts, is_other as is_other_server_file};
@@ -178,7 +178,7 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     stop.failed().map_or(Ok(()), |reason| Err(ServeError::Failed(reason.to_owned())))
 }
 
-struct Opened {
+struct OpenedNode {
     manager: Arc<RepoManager>,
     opening: Option<Opening>,
     cluster_metrics: Arc<ClusterMetrics>,
@@ -193,9 +193,9 @@ async fn run_node<F: Future<Output = ()> + Send + 'static>(
     index: impl FnOnce(Arc<RepoManager>, String) -> F,
     stop: &Stop,
 ) -> Result<(), ServeError> {
-    let folders = Folders::take(&config).await?;
+    let folders = FolderLocks::take(&config).await?;
     let database = tokio::select! {
-        taken = OwnDatabase::take(&config, &folders, starting, stop) => taken?,
+        taken = DatabaseLock::take(&config, &folders, starting, stop) => taken?,
         () = stop.asked.cancelled() => return Ok(()),
     };
     let outcome = run_opened(config, starting, ports, index, stop).await;
@@ -219,7 +219,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
         // Nothing has been started yet that needs an orderly end.
         () = stop.asked.cancelled() => return Ok(()),
     };
-    let Opened { manager, opening, cluster_metrics, metrics } = opened;
+    let OpenedNode { manager, opening, cluster_metrics, metrics } = opened;
     let timeout = limits_of(&config).shutdown_timeout;
     let (cluster, calls) = match opening {
         Some(opening) => {
@@ -292,12 +292,12 @@ async fn open(
     config: &Config,
     starting: &Starting,
     issues: Arc<Issues>,
-) -> Result<Opened, ServeError> {
+) -> Result<OpenedNode, ServeError> {
     let opening = match config.cluster_join.0.is_empty() {
         true => None,
         false => Some(Opening::start(config, starting).await?),
     };
-    starting.goes_on();
+    starting.stop_waiting();
     let cluster_metrics = Arc::new(ClusterMetrics::default());
     let metrics = Arc::new(Metrics::new(|registry| {
         certificates::register(registry);
@@ -333,8 +333,8 @@ async fn open(
             }
         }
     };
-    starting.goes_on();
-    Ok(Opened { manager, opening, cluster_metrics, metrics })
+    starting.stop_waiting();
+    Ok(OpenedNode { manager, opening, cluster_metrics, metrics })
 }
 
 /// Opens the archive of a server without a cluster. A failure only disables archiving.

@@ -31,7 +31,7 @@ impl Starting {
         }
     }
 
-    pub fn goes_on(&self) {
+    pub fn stop_waiting(&self) {
         let mut waits_for = self.waits_for.lock();
         if let Some(what) = waits_for.take() {
             tracing::info!("finished waiting for {what}");
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_there_is_not_waited_for_any_more() {
+    fn the_reason_is_cleared_when_the_wait_ends() {
         let starting = Starting::new("node".to_owned(), Stop::default());
         assert_eq!(starting.reason(), "the node starts");
         starting.waits_for("the database: nobody listens".to_owned());
@@ -61,7 +61,7 @@ mod tests {
             starting.reason(),
             "the node starts, and waits for the database: nobody listens"
         );
-        starting.goes_on();
+        starting.stop_waiting();
         assert_eq!(starting.reason(), "the node starts");
         starting.waits_for("cold storage".to_owned());
         starting.stop.begin();

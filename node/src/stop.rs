@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hook_however_often_and_one_signal_cut_nothing_off() {
+    fn repeated_hooks_and_one_signal_stop_gracefully() {
         let stop = Stop::default();
         stop.begin();
         stop.begin();
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn all_of_a_shutdown_has_one_limit() {
+    fn the_time_limit_covers_the_whole_shutdown() {
         let (stop, limit) = (Stop::default(), Duration::from_secs(30));
         assert_eq!(stop.left_of(limit), limit);
         stop.asked_at.set(Instant::now() - limit / 3).unwrap();

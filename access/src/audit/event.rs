@@ -83,9 +83,9 @@ impl AuditEvent {
         Self { detail: detail.into(), ..self }
     }
 
-    /// Returns the caller at the time of the event, if the details have its [`Standing`].
+    /// Returns the caller at the time of the event, if the details have its [`Entitlements`].
     pub fn caller(&self) -> Option<Caller> {
-        let Standing { roles, groups, scopes } = serde_json::from_str(&self.detail).ok()?;
+        let Entitlements { roles, groups, scopes } = serde_json::from_str(&self.detail).ok()?;
         let principal = self.principal.clone();
         let sign_in = match self.sign_in.strip_prefix("token:") {
             Some(id) => SignIn::Token(id.parse().ok()?),
@@ -141,7 +141,7 @@ pub struct Detail {
     pub id: Option<String>,
     /// The caller's roles, groups and scopes.
     #[serde(flatten)]
-    pub standing: Standing,
+    pub standing: Entitlements,
 }
 
 impl fmt::Display for Detail {
@@ -152,7 +152,7 @@ impl fmt::Display for Detail {
 
 /// Roles, groups and scopes that a caller's permissions followed from, stored as JSON in the details of an event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Standing {
+pub struct Entitlements {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub roles: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -162,14 +162,14 @@ pub struct Standing {
     pub scopes: Option<BTreeSet<Scope>>,
 }
 
-impl From<&Caller> for Standing {
+impl From<&Caller> for Entitlements {
     fn from(caller: &Caller) -> Self {
         let Caller { roles, groups, scopes, .. } = caller.clone();
         Self { roles, groups, scopes }
     }
 }
 
-impl fmt::Display for Standing {
+impl fmt::Display for Entitlements {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?)
     }
@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_tells_what_permissions_followed_from() {
+    fn an_event_records_the_callers_roles_groups_and_scopes() {
         let token = SignIn::Token(uuid::Uuid::from_u128(7));
         for sign_in in [SignIn::OpenId, token, SignIn::AdministratorToken] {
             let caller = Caller {
@@ -191,7 +191,7 @@ mod tests {
             };
             let event = AuditEvent::new(&caller, Action::ViewAudit, "", false);
             assert_eq!(event.caller(), None);
-            let event = event.with_detail(Standing::from(&caller).to_string());
+            let event = event.with_detail(Entitlements::from(&caller).to_string());
             assert_eq!(event.caller(), Some(caller));
         }
     }

@@ -18,7 +18,7 @@ use crate::trusted;
 const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
 const DEADLINE: Duration = Duration::from_secs(10);
 /// Largest response, in bytes.
-const MAX_ANSWER: usize = 256 << 10;
+const MAX_RESPONSE_BYTES: usize = 256 << 10;
 /// A token is replaced this long before it expires, because a fetch takes some time.
 pub(super) const MARGIN: time::Duration = time::Duration::minutes(10);
 /// Maximum number of cached tokens.
@@ -63,8 +63,8 @@ impl Exchange {
         let mut answer = request.send().await.map_err(failed)?;
         let (status, mut body) = (answer.status(), Vec::new());
         while let Some(chunk) = answer.chunk().await.map_err(failed)? {
-            if body.len() + chunk.len() > MAX_ANSWER {
-                return Err(format!("{status}, with more than {MAX_ANSWER} bytes"));
+            if body.len() + chunk.len() > MAX_RESPONSE_BYTES {
+                return Err(format!("{status}, with more than {MAX_RESPONSE_BYTES} bytes"));
             }
             body.extend_from_slice(&chunk);
         }
@@ -75,13 +75,13 @@ impl Exchange {
     }
 
     /// Returns a cached token unless it is about to expire.
-    pub(super) fn known(&self, key: &(Uuid, String)) -> Option<Secret> {
+    pub(super) fn cached_token(&self, key: &(Uuid, String)) -> Option<Secret> {
         let tokens = self.tokens.lock();
         let token = tokens.get(key)?;
         (token.until > OffsetDateTime::now_utc()).then(|| token.secret.clone())
     }
 
-    pub(super) fn keep(&self, key: (Uuid, String), token: Token) {
+    pub(super) fn cache_token(&self, key: (Uuid, String), token: Token) {
         let mut tokens = self.tokens.lock();
         if tokens.len() >= MAX_TOKENS {
             let now = OffsetDateTime::now_utc();

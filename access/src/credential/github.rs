@@ -11,11 +11,11 @@ use super::kind::Credential;
 use crate::token::Secret;
 
 /// Lifetime of the JWT in seconds. GitHub accepts ten minutes at most, and clocks differ.
-const STATEMENT: i64 = 8 * 60;
+const JWT_LIFETIME_SECONDS: i64 = 8 * 60;
 const SKEW: i64 = 60;
 
 #[derive(Serialize)]
-struct Statement {
+struct JwtClaims {
     iat: i64,
     exp: i64,
     iss: String,
@@ -61,10 +61,10 @@ impl Exchange {
         // The key has the time of the last change, so that a replaced secret gets new tokens.
         let changed = credential.changed_at.unix_timestamp_nanos();
         let known = (credential.id, format!("{changed}/{}", owner.to_lowercase()));
-        if let Some(token) = self.known(&known) {
+        if let Some(token) = self.cached_token(&known) {
             return Ok(token);
         }
-        let statement = statement(app, key)?;
+        let statement = sign_jwt(app, key)?;
         let ask = |request: RequestBuilder| {
             request.bearer_auth(&statement).header("x-github-api-version", "2022-11-28")
         };
@@ -87,17 +87,18 @@ impl Exchange {
             self.send(ask(self.client()?.post(tokens))).await?;
         let secret = given.token.ok_or_else(|| refused("a token", status, given.message))?;
         let until = given.expires_at.unwrap_or_else(OffsetDateTime::now_utc) - MARGIN;
-        self.keep(known, Token { secret: secret.clone(), until });
+        self.cache_token(known, Token { secret: secret.clone(), until });
         Ok(secret)
     }
 }
 
-fn statement(app: u64, key: &Secret) -> Result<String, String> {
+fn sign_jwt(app: u64, key: &Secret) -> Result<String, String> {
     let key = EncodingKey::from_rsa_pem(key.expose().as_bytes());
     let key =
         key.map_err(|_| "the secret is not an RSA private key as GitHub gives it".to_owned())?;
     let now = OffsetDateTime::now_utc().unix_timestamp();
-    let claims = Statement { iat: now - SKEW, exp: now + STATEMENT, iss: app.to_string() };
+    let claims =
+        JwtClaims { iat: now - SKEW, exp: now + JWT_LIFETIME_SECONDS, iss: app.to_string() };
     jsonwebtoken::encode(&Header::new(Algorithm::RS256), &claims, &key)
         .map_err(|_| "the app's key cannot sign".to_owned())
 }
@@ -124,7 +125,7 @@ mod tests {
     use tokio::net::TcpListener;
     use uuid::Uuid;
 
-    use super::super::kind::{Kind, NewCredential, SecretPlace};
+    use super::super::kind::{Kind, NewCredential, SecretLocation};
     use super::*;
 
     /// Starts a fake GitHub on which the repository `old/app` was renamed to `new/app`.
@@ -169,7 +170,7 @@ mod tests {
         let given = NewCredential {
             prefix: "github.com/old".parse().unwrap(),
             kind: Kind::GithubApp { app_id: 1, api_url: api.clone() },
-            secret: SecretPlace::Stored(key.clone()),
+            secret: SecretLocation::Stored(key.clone()),
             allow_http: false,
             expires_at: None,
         };

@@ -34,12 +34,12 @@ pub struct Credential {
     pub changed_at: OffsetDateTime,
     /// Access token from the last exchange of the refresh token.
     #[serde(default)]
-    pub(super) exchanged: Option<Exchanged>,
+    pub(super) exchanged: Option<SharedToken>,
 }
 
 /// An access token, which all nodes share.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Exchanged {
+pub(super) struct SharedToken {
     /// `None` while a node requests the token.
     #[serde(serialize_with = "serialize_option")]
     pub(super) token: Option<Secret>,
@@ -54,7 +54,7 @@ pub struct NewCredential {
     pub prefix: Prefix,
     pub kind: Kind,
     /// The secret, or a reference to it.
-    pub secret: SecretPlace,
+    pub secret: SecretLocation,
     /// Whether the credential may be sent over `http://`.
     #[serde(default)]
     pub allow_http: bool,
@@ -66,7 +66,7 @@ pub struct NewCredential {
 /// New values for a credential. `None` keeps the current one.
 #[derive(Clone, Debug, Default)]
 pub struct Replacement {
-    pub secret: Option<SecretPlace>,
+    pub secret: Option<SecretLocation>,
     /// Host keys, for an SSH key.
     pub known_hosts: Option<String>,
     /// New expiry. A new secret without it has an unknown expiry.
@@ -121,7 +121,7 @@ pub enum Kind {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
-pub enum SecretPlace {
+pub enum SecretLocation {
     Stored(#[serde(serialize_with = "Secret::serialize_exposed")] Secret),
     /// In a KV engine of HashiCorp Vault.
     Vault {
@@ -191,7 +191,7 @@ impl Kind {
     }
 }
 
-impl fmt::Display for SecretPlace {
+impl fmt::Display for SecretLocation {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Stored(_) => formatter.write_str("the encrypted file"),
@@ -231,8 +231,8 @@ impl NewCredential {
                 return Err(invalid("the URL that secrets are sent to must begin with https://"));
             }
         }
-        if let SecretPlace::Stored(secret) = &self.secret {
-            self.secret = SecretPlace::Stored(self.kind.normalized(secret)?);
+        if let SecretLocation::Stored(secret) = &self.secret {
+            self.secret = SecretLocation::Stored(self.kind.normalized(secret)?);
         } else if let Kind::OAuth { .. } = self.kind {
             return Err(invalid(
                 "an OAuth refresh token changes when it is used, so it has to be in the encrypted file",

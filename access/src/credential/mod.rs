@@ -7,11 +7,11 @@
 mod document;
 mod error;
 mod exchange;
+mod external;
 mod github;
 mod key_file;
 mod kind;
 mod oauth;
-mod places;
 mod prefix;
 mod sealed;
 mod store;
@@ -20,8 +20,11 @@ mod tests;
 
 pub use document::{FolderDocuments, MAX_DOCUMENT_BYTES, SealedDocuments};
 pub use error::CredentialError;
+pub use external::{SecretStores, VaultLogin, VaultSettings};
 pub use key_file::KeyFile;
-pub use kind::{Credential, Kind, Login, LoginSecret, NewCredential, Replacement, SecretPlace};
-pub use places::{Places, VaultLogin, VaultSettings};
+pub use kind::{Credential, Kind, Login, LoginSecret, NewCredential, Replacement, SecretLocation};
 pub use prefix::{Prefix, PrefixError, Protocol, Remote};
 pub use store::IdentityStore;
+
+#[doc(hidden)]
+pub use crate::compat::credential::*;

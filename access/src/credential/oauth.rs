@@ -11,20 +11,20 @@ use uuid::Uuid;
 
 use super::error::CredentialError;
 use super::exchange::MARGIN;
-use super::kind::{Credential, Exchanged, Kind, SecretPlace};
-use super::store::{IdentityStore, found};
+use super::kind::{Credential, Kind, SecretLocation, SharedToken};
+use super::store::{IdentityStore, find_by_id};
 use crate::token::Secret;
 
 /// Time after which other nodes stop waiting for the one that exchanges the token.
-const PATIENCE: time::Duration = time::Duration::seconds(30);
-const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// Number of polls while waiting. Together they take longer than [`PATIENCE`].
-const LOOKS: usize = 160;
+const CLAIM_TIMEOUT: time::Duration = time::Duration::seconds(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Number of polls while waiting. Together they take longer than [`CLAIM_TIMEOUT`].
+const MAX_POLLS: usize = 160;
 /// Lifetime of an access token in seconds if the provider does not state it.
-const UNKNOWN_SECONDS: i64 = 3600;
+const DEFAULT_LIFETIME_SECONDS: i64 = 3600;
 
 #[derive(Deserialize)]
-struct Answer {
+struct TokenResponse {
     #[serde(default)]
     access_token: Option<Secret>,
     #[serde(default)]
@@ -36,7 +36,7 @@ struct Answer {
 }
 
 /// State of the access token when a node needs it.
-enum Found {
+enum TokenState {
     Token(Secret),
     /// Another node is requesting it.
     Asked,
@@ -47,21 +47,21 @@ enum Found {
 impl IdentityStore {
     /// Returns the access token of a credential, and exchanges the refresh token if necessary.
     pub(super) async fn access_token(&self, id: Uuid) -> Result<Secret, String> {
-        for _ in 0..LOOKS {
+        for _ in 0..MAX_POLLS {
             match self.claim(id).await.map_err(|error| error.to_string())? {
-                Found::Token(token) => return Ok(token),
-                Found::Asked => tokio::time::sleep(LOOK_EVERY).await,
-                Found::Mine(credential) => return self.refresh(&credential).await,
+                TokenState::Token(token) => return Ok(token),
+                TokenState::Asked => tokio::time::sleep(POLL_INTERVAL).await,
+                TokenState::Mine(credential) => return self.refresh(&credential).await,
             }
         }
         Err("another node has not finished its exchange".to_owned())
     }
 
-    async fn claim(&self, id: Uuid) -> Result<Found, CredentialError> {
+    async fn claim(&self, id: Uuid) -> Result<TokenState, CredentialError> {
         let look = |one: &Credential| match &one.exchanged {
-            Some(Exchanged { until, .. }) if *until <= OffsetDateTime::now_utc() => None,
-            Some(Exchanged { token: Some(token), .. }) => Some(Found::Token(token.clone())),
-            Some(Exchanged { token: None, .. }) => Some(Found::Asked),
+            Some(SharedToken { until, .. }) if *until <= OffsetDateTime::now_utc() => None,
+            Some(SharedToken { token: Some(token), .. }) => Some(TokenState::Token(token.clone())),
+            Some(SharedToken { token: None, .. }) => Some(TokenState::Asked),
             None => None,
         };
         let newest = self.newest().await?;
@@ -71,21 +71,21 @@ impl IdentityStore {
             return Ok(found);
         }
         self.change(|credentials| {
-            let one = found(credentials, &one.tenant, id)?;
+            let one = find_by_id(credentials, &one.tenant, id)?;
             Ok(look(one).unwrap_or_else(|| {
-                let until = OffsetDateTime::now_utc() + PATIENCE;
-                one.exchanged = Some(Exchanged { token: None, until });
-                Found::Mine(Box::new(one.clone()))
+                let until = OffsetDateTime::now_utc() + CLAIM_TIMEOUT;
+                one.exchanged = Some(SharedToken { token: None, until });
+                TokenState::Mine(Box::new(one.clone()))
             }))
         })
         .await
     }
 
     async fn refresh(&self, credential: &Credential) -> Result<Secret, String> {
-        let answer = self.ask(credential).await;
+        let answer = self.request_token(credential).await;
         let now = OffsetDateTime::now_utc();
         let kept = self.change(|credentials| {
-            let one = found(credentials, &credential.tenant, credential.id)?;
+            let one = find_by_id(credentials, &credential.tenant, credential.id)?;
             // The credential was replaced in the meantime, so this token does not belong to it.
             if one.changed_at != credential.changed_at {
                 return Ok(());
@@ -96,9 +96,9 @@ impl IdentityStore {
                 // lifetime.
                 let lasts = time::Duration::seconds(*seconds);
                 let until = now + (lasts - MARGIN).max(lasts / 2);
-                one.exchanged = Some(Exchanged { token: Some(token.clone()), until });
+                one.exchanged = Some(SharedToken { token: Some(token.clone()), until });
                 if let Some(refresh) = refresh {
-                    one.given.secret = SecretPlace::Stored(refresh.clone());
+                    one.given.secret = SecretLocation::Stored(refresh.clone());
                 }
             }
             Ok(())
@@ -109,8 +109,11 @@ impl IdentityStore {
 
     /// Exchanges the refresh token. Returns the access token, its lifetime in seconds, and a new refresh token if the
     /// provider replaced it.
-    async fn ask(&self, credential: &Credential) -> Result<(Secret, i64, Option<Secret>), String> {
-        let (Kind::OAuth { token_url, client_id, client_secret }, SecretPlace::Stored(refresh)) =
+    async fn request_token(
+        &self,
+        credential: &Credential,
+    ) -> Result<(Secret, i64, Option<Secret>), String> {
+        let (Kind::OAuth { token_url, client_id, client_secret }, SecretLocation::Stored(refresh)) =
             (&credential.given.kind, &credential.given.secret)
         else {
             return Err("it is not an OAuth credential".to_owned());
@@ -122,8 +125,9 @@ impl IdentityStore {
         ];
         form.extend(client_secret.as_ref().map(|secret| ("client_secret", secret.expose())));
         let request = self.exchange.client()?.post(token_url.clone()).form(&form);
-        let (status, answer): (_, Answer) = self.exchange.send(request).await?;
-        let lasts = answer.expires_in.filter(|seconds| *seconds > 0).unwrap_or(UNKNOWN_SECONDS);
+        let (status, answer): (_, TokenResponse) = self.exchange.send(request).await?;
+        let lasts =
+            answer.expires_in.filter(|seconds| *seconds > 0).unwrap_or(DEFAULT_LIFETIME_SECONDS);
         match answer.access_token {
             Some(token) if status.is_success() => Ok((token, lasts, answer.refresh_token)),
             _ => {

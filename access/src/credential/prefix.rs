@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_prefix_is_refused_without_its_password() {
+    fn invalid_prefixes_are_refused_without_quoting_passwords() {
         for text in ["", "/acme", "git://host/a", "file:///a", "host/../a", "a b", "host/a?b"] {
             text.parse::<Prefix>().unwrap_err();
         }

@@ -90,7 +90,7 @@ impl SealingKeys {
     ) -> Result<Vec<u8>, CredentialError> {
         let failed = || CredentialError::Document("the cryptography library failed".to_owned());
         let key = self.0.first().ok_or_else(failed)?;
-        let nonce = key.key.seal_in_place_append_tag(key.covered(number), &mut *text);
+        let nonce = key.key.seal_in_place_append_tag(key.associated_data(number), &mut *text);
         let nonce = nonce.map_err(|Unspecified| failed())?;
         Ok([MAGIC.as_slice(), &key.id, nonce.as_ref(), &text].concat())
     }
@@ -117,7 +117,7 @@ impl SealingKeys {
         };
         let mut text = Zeroizing::new(sealed.to_vec());
         let opened = Nonce::try_assume_unique_for_key(nonce)
-            .and_then(|nonce| key.key.open_in_place(nonce, key.covered(number), &mut text))
+            .and_then(|nonce| key.key.open_in_place(nonce, key.associated_data(number), &mut text))
             .map(|opened| opened.len());
         match opened {
             Ok(length) => {
@@ -150,7 +150,7 @@ impl SealingKey {
         Ok(Self { id: short, key, derived })
     }
 
-    fn covered(&self, number: u64) -> Aad<Vec<u8>> {
+    fn associated_data(&self, number: u64) -> Aad<Vec<u8>> {
         Aad::from([MAGIC.as_slice(), &self.id, &number.to_be_bytes()].concat())
     }
 }
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_sealed_opens_under_its_number_and_key_alone() {
+    fn a_document_decrypts_only_with_its_number_and_key() {
         let sealed = keys(&[FIRST]).seal(7, text("hunter2")).unwrap();
         assert!(!sealed.windows(7).any(|bytes| bytes == b"hunter2"));
         assert_eq!(*keys(&[SECOND, "", FIRST]).open(7, &sealed).unwrap(), b"hunter2");
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_long() {
+    fn short_keys_are_refused() {
         assert_eq!(SealingKeys::from_lines(" \n").unwrap_err(), SealingKeyError::None);
         assert_eq!(SealingKeys::from_lines("short").unwrap_err(), SealingKeyError::Short(5));
         let many = vec![FIRST; MAX_KEYS + 1].join("\n");

@@ -12,18 +12,20 @@ use zeroize::Zeroizing;
 use super::document::{MAX_DOCUMENT_BYTES, SealedDocuments};
 use super::error::CredentialError;
 use super::exchange::Exchange;
+use super::external::SecretStores;
 use super::key_file::KeyFile;
-use super::kind::{Credential, Kind, Login, LoginSecret, NewCredential, Replacement, SecretPlace};
-use super::places::Places;
+use super::kind::{
+    Credential, Kind, Login, LoginSecret, NewCredential, Replacement, SecretLocation,
+};
 use super::prefix::{Prefix, Protocol, Remote};
 use crate::token::Secret;
 
 /// Maximum number of credentials, for all tenants together.
 const MAX_CREDENTIALS: usize = 10_000;
 /// Age up to which a fetch uses the cached document, because many fetches begin at the same time.
-const FRESH: Duration = Duration::from_secs(2);
+const CACHE_TTL: Duration = Duration::from_secs(2);
 /// Interval between checks whether the Vault token has to be renewed.
-const LOOK_EVERY: Duration = Duration::from_secs(60);
+const RENEW_INTERVAL: Duration = Duration::from_secs(60);
 /// Attempts to write a change while other nodes write theirs.
 const ATTEMPTS: usize = 16;
 /// User name for access tokens on hosts that ignore it.
@@ -35,14 +37,14 @@ const BITBUCKET: (&str, &str) = ("bitbucket.org", "x-token-auth");
 pub struct IdentityStore {
     documents: Box<dyn SealedDocuments>,
     keys: KeyFile,
-    places: Places,
+    places: SecretStores,
     pub(super) exchange: Exchange,
     /// The last document that was read. The lock is also held during writes, which makes changes sequential.
-    known: Mutex<Option<Known>>,
+    known: Mutex<Option<CachedDocument>>,
 }
 
 #[derive(Clone, Debug)]
-struct Known {
+struct CachedDocument {
     read_at: Instant,
     number: u64,
     document: Arc<Document>,
@@ -55,7 +57,7 @@ pub(super) struct Document {
 
 impl Document {
     /// Returns the tenant's credential with the most specific prefix for a remote.
-    fn fitting(&self, tenant: &str, remote: Remote<'_>) -> Option<&Credential> {
+    fn best_match(&self, tenant: &str, remote: Remote<'_>) -> Option<&Credential> {
         let fits = |one: &&Credential| one.tenant == tenant && one.given.kind.fits(remote.protocol);
         let fitting = self.credentials.iter().filter(fits);
         let fitting = fitting.filter_map(|one| Some((one.given.prefix.fit(remote)?, one)));
@@ -64,17 +66,17 @@ impl Document {
 }
 
 impl IdentityStore {
-    pub fn new(documents: Box<dyn SealedDocuments>, keys: KeyFile, places: Places) -> Self {
+    pub fn new(documents: Box<dyn SealedDocuments>, keys: KeyFile, places: SecretStores) -> Self {
         Self { documents, keys, places, exchange: Exchange::default(), known: Mutex::default() }
     }
 
     /// Runs forever, and keeps the Vault token valid while a credential needs it.
     pub async fn keep(&self) {
         loop {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(RENEW_INTERVAL).await;
             let Ok(document) = self.document().await else { continue };
             let is_in_vault =
-                |one: &Credential| matches!(one.given.secret, SecretPlace::Vault { .. });
+                |one: &Credential| matches!(one.given.secret, SecretLocation::Vault { .. });
             if document.credentials.iter().any(is_in_vault) {
                 self.places.renew().await;
             }
@@ -107,7 +109,7 @@ impl IdentityStore {
             changed_at: now,
             exchanged: None,
         };
-        self.check_place(&added.given).await?;
+        self.check_location(&added.given).await?;
         self.change(|credentials| {
             let is_same = |one: &&Credential| {
                 one.tenant == added.tenant
@@ -134,10 +136,10 @@ impl IdentityStore {
         replacement: Replacement,
     ) -> Result<Credential, CredentialError> {
         if let Some(one) = self.list(tenant).await?.into_iter().find(|one| one.id == id) {
-            self.check_place(&replacement.clone().of(&one.given)?).await?;
+            self.check_location(&replacement.clone().of(&one.given)?).await?;
         }
         self.change(|credentials| {
-            let one = found(credentials, tenant, id)?;
+            let one = find_by_id(credentials, tenant, id)?;
             one.given = replacement.clone().of(&one.given)?;
             one.changed_at = OffsetDateTime::now_utc();
             one.exchanged = None;
@@ -148,7 +150,7 @@ impl IdentityStore {
 
     pub async fn remove(&self, tenant: &str, id: Uuid) -> Result<Credential, CredentialError> {
         self.change(|credentials| {
-            let one = found(credentials, tenant, id)?.clone();
+            let one = find_by_id(credentials, tenant, id)?.clone();
             credentials.retain(|other| other.id != id);
             Ok(one)
         })
@@ -168,9 +170,9 @@ impl IdentityStore {
         remote: Remote<'_>,
     ) -> Result<Option<Login>, CredentialError> {
         let document = self.document().await?;
-        let Some(one) = document.fitting(tenant, remote) else { return Ok(None) };
+        let Some(one) = document.best_match(tenant, remote) else { return Ok(None) };
         let prefix = one.given.prefix.clone();
-        let secret = match withheld(one, remote) {
+        let secret = match reason_to_withhold(one, remote) {
             Some(reason) => LoginSecret::Withheld { reason },
             None => self.secret(one, remote).await?,
         };
@@ -183,12 +185,12 @@ impl IdentityStore {
         remote: Remote<'_>,
     ) -> Result<Option<Prefix>, CredentialError> {
         let document = self.newest().await?;
-        Ok(document.fitting(tenant, remote).map(|one| one.given.prefix.clone()))
+        Ok(document.best_match(tenant, remote).map(|one| one.given.prefix.clone()))
     }
 
     /// Checks that an external secret can be read and fits the kind of credential.
-    async fn check_place(&self, given: &NewCredential) -> Result<(), CredentialError> {
-        if matches!(given.secret, SecretPlace::Stored(_)) {
+    async fn check_location(&self, given: &NewCredential) -> Result<(), CredentialError> {
+        if matches!(given.secret, SecretLocation::Stored(_)) {
             return Ok(());
         }
         let read = self.places.read(&given.secret).await;
@@ -212,7 +214,7 @@ impl IdentityStore {
             reason,
         };
         let secret = match &one.given.secret {
-            SecretPlace::Stored(secret) => secret.clone(),
+            SecretLocation::Stored(secret) => secret.clone(),
             place => kind.normalized(&self.places.read(place).await.map_err(failed)?)?,
         };
         let basic = |user: Option<&String>, password| {
@@ -245,12 +247,15 @@ impl IdentityStore {
     async fn document(&self) -> Result<Arc<Document>, CredentialError> {
         let mut known = self.known.lock().await;
         match &*known {
-            Some(known) if known.read_at.elapsed() < FRESH => Ok(Arc::clone(&known.document)),
+            Some(known) if known.read_at.elapsed() < CACHE_TTL => Ok(Arc::clone(&known.document)),
             _ => Ok(self.read(&mut known).await?.document),
         }
     }
 
-    async fn read(&self, known: &mut Option<Known>) -> Result<Known, CredentialError> {
+    async fn read(
+        &self,
+        known: &mut Option<CachedDocument>,
+    ) -> Result<CachedDocument, CredentialError> {
         let read_at = Instant::now();
         let newest = self.documents.newest().await.map_err(CredentialError::Document)?;
         let (number, document) = match newest {
@@ -267,7 +272,7 @@ impl IdentityStore {
                 (number, Arc::new(document))
             }
         };
-        let read = Known { read_at, number, document };
+        let read = CachedDocument { read_at, number, document };
         *known = Some(read.clone());
         Ok(read)
     }
@@ -292,7 +297,7 @@ impl IdentityStore {
             let created = self.documents.create(number, sealed).await;
             if created.map_err(CredentialError::Document)? {
                 let (read_at, document) = (Instant::now(), Arc::new(document));
-                *known = Some(Known { read_at, number, document });
+                *known = Some(CachedDocument { read_at, number, document });
                 return Ok(outcome);
             }
         }
@@ -301,7 +306,7 @@ impl IdentityStore {
 }
 
 /// Returns the reason for which a matching credential must not be sent to a remote.
-fn withheld(one: &Credential, remote: Remote<'_>) -> Option<String> {
+fn reason_to_withhold(one: &Credential, remote: Remote<'_>) -> Option<String> {
     let prefix: &Prefix = &one.given.prefix;
     if remote.protocol == Protocol::Http && !one.given.allow_http {
         return Some(format!(
@@ -314,7 +319,7 @@ fn withheld(one: &Credential, remote: Remote<'_>) -> Option<String> {
     })
 }
 
-pub(super) fn found<'c>(
+pub(super) fn find_by_id<'c>(
     credentials: &'c mut [Credential],
     tenant: &str,
     id: Uuid,

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use async_trait::async_trait;
 use time::OffsetDateTime;
 
-use super::kind::Exchanged;
+use super::kind::SharedToken;
 use super::*;
 use crate::token::Secret;
 
@@ -46,14 +46,14 @@ impl SealedDocuments for Shared {
 
 fn node(documents: &Shared) -> IdentityStore {
     let keys = KeyFile::existing(documents.1.path().join("key"));
-    IdentityStore::new(Box::new(documents.clone()), keys, Places::default())
+    IdentityStore::new(Box::new(documents.clone()), keys, SecretStores::default())
 }
 
 fn password(prefix: &str, secret: &str) -> NewCredential {
     NewCredential {
         prefix: prefix.parse().unwrap(),
         kind: Kind::Password { user: Some("bot".to_owned()) },
-        secret: SecretPlace::Stored(Secret::new(secret)),
+        secret: SecretLocation::Stored(Secret::new(secret)),
         allow_http: false,
         expires_at: None,
     }
@@ -180,7 +180,7 @@ async fn an_access_token_has_the_user_name_that_its_host_wants() {
         store.add("acme", new, "ann").await.unwrap();
     }
     let until = OffsetDateTime::now_utc() + time::Duration::hours(1);
-    let exchanged = Exchanged { token: Some(Secret::new("access")), until };
+    let exchanged = SharedToken { token: Some(Secret::new("access")), until };
     let changed = store.change(|all| {
         all.iter_mut().for_each(|one| one.exchanged = Some(exchanged.clone()));
         Ok(())

@@ -17,9 +17,9 @@ use crate::trusted;
 
 const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
 /// Deadline of a request, including the whole response body.
-const ANSWER_DEADLINE: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Largest response body, in bytes; key sets with certificates take tens of kilobytes.
-const MAX_ANSWER: usize = 256 << 10;
+const MAX_RESPONSE_BYTES: usize = 256 << 10;
 
 pub(super) struct Http {
     client: Client,
@@ -27,7 +27,7 @@ pub(super) struct Http {
 }
 
 /// A response with any status below 500.
-pub(super) struct Answer {
+pub(super) struct HttpResponse {
     url: String,
     status: StatusCode,
     body: Vec<u8>,
@@ -39,7 +39,7 @@ impl Http {
             .tls_backend_preconfigured(trusted::client_config_of_readable()?)
             .user_agent("aeterna")
             .connect_timeout(CONNECT_DEADLINE)
-            .timeout(ANSWER_DEADLINE)
+            .timeout(RESPONSE_TIMEOUT)
             .redirect(Policy::none())
             .dns_resolver(CheckedResolver { resolver, policy });
         if !policy.allows_proxies() {
@@ -82,7 +82,7 @@ impl Http {
         url: &Url,
         user: Option<(&str, &str)>,
         form: &[(&str, &str)],
-    ) -> Result<Answer, ProviderError> {
+    ) -> Result<HttpResponse, ProviderError> {
         let mut request = self.client.post(url.clone()).form(form);
         if let Some((name, password)) = user {
             request = request.basic_auth(name, Some(password));
@@ -94,7 +94,11 @@ impl Http {
         self.policy.check_url(url)
     }
 
-    async fn send(&self, url: &Url, request: RequestBuilder) -> Result<Answer, ProviderError> {
+    async fn send(
+        &self,
+        url: &Url,
+        request: RequestBuilder,
+    ) -> Result<HttpResponse, ProviderError> {
         self.check(url)?;
         let failed = |error| failure(url, &error);
         let mut response =
@@ -103,10 +107,10 @@ impl Http {
         if status.is_server_error() {
             return Err(ProviderError::Unreachable { url, reason: status.to_string() });
         }
-        let mut answer = Answer { url, status, body: Vec::new() };
+        let mut answer = HttpResponse { url, status, body: Vec::new() };
         while let Some(chunk) = response.chunk().await.map_err(failed)? {
-            if answer.body.len() + chunk.len() > MAX_ANSWER {
-                return Err(answer.unexpected(format!("more than {MAX_ANSWER} bytes")));
+            if answer.body.len() + chunk.len() > MAX_RESPONSE_BYTES {
+                return Err(answer.unexpected(format!("more than {MAX_RESPONSE_BYTES} bytes")));
             }
             answer.body.extend_from_slice(&chunk);
         }
@@ -114,7 +118,7 @@ impl Http {
     }
 }
 
-impl Answer {
+impl HttpResponse {
     pub(super) fn is_success(&self) -> bool {
         self.status.is_success()
     }

@@ -35,11 +35,11 @@ pub(super) struct Endpoints {
 
 pub(super) struct Metadata {
     pub(super) endpoints: Endpoints,
-    keys: Vec<Key>,
+    keys: Vec<SigningKey>,
     fetched: Instant,
 }
 
-struct Key {
+struct SigningKey {
     id: Option<String>,
     algorithm: Option<KeyAlgorithm>,
     public: DecodingKey,
@@ -151,7 +151,7 @@ impl MetadataCache {
         // Only browsers use this endpoint; the others are checked with each request.
         self.http.check(&endpoints.authorization_endpoint)?;
         let set: JwkSet = self.http.get(&endpoints.jwks_uri).await?;
-        let keys: Vec<Key> = set.keys.into_iter().filter_map(Key::new).collect();
+        let keys: Vec<SigningKey> = set.keys.into_iter().filter_map(SigningKey::new).collect();
         if keys.is_empty() {
             return Err(unusable(endpoints.jwks_uri.as_str(), "no public signature key"));
         }
@@ -184,7 +184,7 @@ impl Metadata {
     }
 }
 
-impl Key {
+impl SigningKey {
     /// Returns `None` for encryption keys, symmetric keys and unsupported ones.
     fn new(key: Jwk) -> Option<Self> {
         let public = DecodingKey::from_jwk(&key).ok()?;

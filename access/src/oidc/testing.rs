@@ -28,11 +28,11 @@ pub(super) const USERINFO: &str = "/userinfo";
 
 pub(super) struct FakeProvider {
     issuer: String,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<ProviderState>>,
 }
 
 #[derive(Default)]
-struct State {
+struct ProviderState {
     keys: Vec<TestKey>,
     /// Responses that differ from the default, by path.
     answers: HashMap<String, (u16, String)>,
@@ -60,7 +60,7 @@ impl FakeProvider {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let issuer = format!("http://{}", listener.local_addr().unwrap());
         let keys = vec![TestKey::new("first")];
-        let state = Arc::new(Mutex::new(State { keys, ..State::default() }));
+        let state = Arc::new(Mutex::new(ProviderState { keys, ..ProviderState::default() }));
         let (served, name) = (state.clone(), issuer.clone());
         tokio::spawn(async move {
             loop {
@@ -121,7 +121,7 @@ impl FakeProvider {
     }
 }
 
-async fn serve(stream: TcpStream, issuer: String, state: Arc<Mutex<State>>) {
+async fn serve(stream: TcpStream, issuer: String, state: Arc<Mutex<ProviderState>>) {
     let mut stream = BufReader::new(stream);
     let request = read_request(&mut stream).await;
     let (status, body) = {

@@ -9,7 +9,7 @@ use url::form_urlencoded::byte_serialize;
 
 use super::Provider;
 use super::error::{SignInError, TokenRefusal, quoted};
-use super::http::Answer;
+use super::http::HttpResponse;
 use super::settings::{ClientAuthentication, Settings};
 use crate::caller::Caller;
 use crate::token::Secret;
@@ -45,7 +45,7 @@ pub struct RefreshToken(#[serde(serialize_with = "Secret::serialize_exposed")] S
 
 /// Response of the token endpoint. Its access token is for the provider's own services.
 #[derive(Deserialize)]
-struct TokenAnswer {
+struct TokenResponse {
     id_token: Option<Secret>,
     access_token: Option<Secret>,
     refresh_token: Option<Secret>,
@@ -54,7 +54,7 @@ struct TokenAnswer {
 }
 
 #[derive(Deserialize)]
-struct ErrorAnswer {
+struct ErrorResponse {
     error: String,
     #[serde(default)]
     error_description: String,
@@ -111,10 +111,10 @@ impl Provider {
         self.signed_in(answer, nonce).await
     }
 
-    async fn exchange(&self, grant: &[(&str, &str)]) -> Result<TokenAnswer, SignInError> {
+    async fn exchange(&self, grant: &[(&str, &str)]) -> Result<TokenResponse, SignInError> {
         let metadata = self.metadata.get().await?;
         let answer = self.post_as_client(&metadata.endpoints.token_endpoint, grant).await?;
-        let tokens: TokenAnswer = answer.json()?;
+        let tokens: TokenResponse = answer.json()?;
         if tokens.id_token.is_none() && tokens.access_token.is_none() {
             return Err(answer.unexpected("it has no token".to_owned()).into());
         }
@@ -123,7 +123,7 @@ impl Provider {
 
     async fn signed_in(
         &self,
-        TokenAnswer { id_token, refresh_token, .. }: TokenAnswer,
+        TokenResponse { id_token, refresh_token, .. }: TokenResponse,
         nonce: Option<&str>,
     ) -> Result<SignedIn, SignInError> {
         let id_token = id_token.ok_or(TokenRefusal::Absent)?;
@@ -146,7 +146,7 @@ impl Provider {
         &self,
         url: &url::Url,
         form: &[(&str, &str)],
-    ) -> Result<Answer, SignInError> {
+    ) -> Result<HttpResponse, SignInError> {
         let id = self.settings.client_id.as_str();
         let secret = self.settings.secret()?;
         let secret = secret.as_ref().map(Secret::expose);
@@ -170,7 +170,7 @@ impl Provider {
         if answer.is_success() {
             return Ok(answer);
         }
-        let ErrorAnswer { error, error_description } = answer.json()?;
+        let ErrorResponse { error, error_description } = answer.json()?;
         let (code, description) = (quoted(&error), quoted(&error_description));
         Err(SignInError::Refused { code, description })
     }

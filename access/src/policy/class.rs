@@ -103,13 +103,13 @@ impl BitOr for Reads {
 }
 
 /// The part of a repository that a set of policies can read.
-pub(super) struct View {
+pub(super) struct AttributeView {
     reads: Reads,
     /// String literals in the policies, which include all names of repositories.
     names: HashSet<String>,
 }
 
-impl View {
+impl AttributeView {
     /// Creates the view of policies that read the same attributes.
     pub(super) fn new(reads: Reads, policies: &PolicySet) -> Self {
         let text = |expression: &Expr| match expression {
@@ -129,7 +129,7 @@ impl View {
     }
 
     /// Returns whether almost every repository has a separate class.
-    pub(super) fn tells_all_apart(&self) -> bool {
+    pub(super) fn distinguishes_all(&self) -> bool {
         let apart = [Reads::DESCRIPTION, Reads::NAME, Reads::ID];
         apart.into_iter().any(|one| self.reads.includes(one))
     }

@@ -4,7 +4,7 @@ use cedar_policy::{
     Context, Entities, Entity, EntityId, EntityTypeName, EntityUid, Request, RestrictedExpression,
 };
 
-use super::class::{Class, View};
+use super::class::{AttributeView, Class};
 use super::error::PolicyError;
 use super::resource::{RequestAttributes, Resource};
 use crate::action::Action;
@@ -35,7 +35,7 @@ pub(super) struct Principal {
 }
 
 /// Input of one Cedar decision.
-pub(super) struct Question {
+pub(super) struct DecisionInput {
     pub(super) request: Request,
     pub(super) entities: Entities,
 }
@@ -86,7 +86,7 @@ impl EntityTypes {
     pub(super) fn resource(
         &self,
         resource: &Resource<'_>,
-        view: &View,
+        view: &AttributeView,
     ) -> Result<Entity, PolicyError> {
         match resource {
             Resource::Repository(repository) => self.repository(&view.class(repository)),
@@ -131,17 +131,17 @@ impl EntityTypes {
 }
 
 impl Principal {
-    pub(super) fn ask(
+    pub(super) fn decision_input(
         &self,
         action: &EntityUid,
         resource: Entity,
-    ) -> Result<Question, PolicyError> {
+    ) -> Result<DecisionInput, PolicyError> {
         let (principal, context) = (self.uid.clone(), self.context.clone());
         let request = Request::new(principal, action.clone(), resource.uid(), context, None)
             .map_err(PolicyError::internal)?;
         let entities =
             self.entities.clone().add_entities([resource], None).map_err(PolicyError::internal)?;
-        Ok(Question { request, entities })
+        Ok(DecisionInput { request, entities })
     }
 }
 
@@ -214,7 +214,8 @@ mod tests {
         let principal = types.principal(&caller).unwrap();
         for action in Action::ALL {
             let action_uid = types.action(*action);
-            let resource = types.resource(&sample(action.resource()), &View::everything()).unwrap();
+            let resource =
+                types.resource(&sample(action.resource()), &AttributeView::everything()).unwrap();
             Request::new(
                 principal.uid.clone(),
                 action_uid.clone(),
@@ -223,7 +224,7 @@ mod tests {
                 Some(&schema),
             )
             .unwrap();
-            let question = principal.ask(&action_uid, resource).unwrap();
+            let question = principal.decision_input(&action_uid, resource).unwrap();
             Entities::from_entities(question.entities, Some(&schema)).unwrap();
         }
     }

@@ -12,13 +12,13 @@ const SIGN_INS: [&str; 5] = ["local", "node", "administratorToken", "token", "op
 
 /// A value that can never occur.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Impossible {
+pub(super) struct ImpossibleValue {
     pub(super) value: String,
     /// Advice on what to write instead.
     pub(super) message: String,
 }
 
-pub(super) fn of(policy: &Policy) -> Vec<Impossible> {
+pub(super) fn of(policy: &Policy) -> Vec<ImpossibleValue> {
     let in_scope = match policy.resource_constraint() {
         ResourceConstraint::Any | ResourceConstraint::Is(_) => None,
         ResourceConstraint::Eq(uid)
@@ -33,7 +33,7 @@ pub(super) fn of(policy: &Policy) -> Vec<Impossible> {
 }
 
 /// Finds the impossible values in an expression, or returns `None` to combine those of its parts.
-fn in_expression(expression: &Expr) -> Option<Vec<Impossible>> {
+fn in_expression(expression: &Expr) -> Option<Vec<ImpossibleValue>> {
     let found: Vec<_> = match expression {
         Expr::Literal(Literal::EntityUID(uid)) => {
             return Some(entity(uid.ty.0.id.as_str(), &uid.eid).into_iter().collect());
@@ -72,7 +72,7 @@ fn texts(expression: &Expr) -> Vec<&str> {
     }
 }
 
-fn entity(kind: &str, id: &str) -> Option<Impossible> {
+fn entity(kind: &str, id: &str) -> Option<ImpossibleValue> {
     let message = match (kind, Uuid::parse_str(id)) {
         ("Repository" | "Request", Ok(known)) if known.to_string() != id => {
             format!("ids are compared letter by letter; write `{known}`")
@@ -90,10 +90,10 @@ fn entity(kind: &str, id: &str) -> Option<Impossible> {
         }
         _ => return None,
     };
-    Some(Impossible { value: id.to_owned(), message })
+    Some(ImpossibleValue { value: id.to_owned(), message })
 }
 
-fn of_text(attribute: &str, value: &str) -> Option<Impossible> {
+fn of_text(attribute: &str, value: &str) -> Option<ImpossibleValue> {
     let is_lower = value == value.to_lowercase();
     let message = match attribute {
         "name" if !value.contains('/') || value.contains("://") => {
@@ -111,5 +111,5 @@ fn of_text(attribute: &str, value: &str) -> Option<Impossible> {
         }
         _ => return None,
     };
-    Some(Impossible { value: value.to_owned(), message })
+    Some(ImpossibleValue { value: value.to_owned(), message })
 }

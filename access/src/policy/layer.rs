@@ -9,8 +9,8 @@ use cedar_policy::{
     PolicySet, PrincipalConstraint,
 };
 
-use super::class::{Reads, View};
-use super::entities::{EntityTypes, Question};
+use super::class::{AttributeView, Reads};
+use super::entities::{DecisionInput, EntityTypes};
 use super::error::PolicyError;
 use crate::action::{Action, ResourceKind};
 use crate::caller::Caller;
@@ -26,7 +26,7 @@ pub(super) struct ActionPolicies {
 /// Policies of one action that name the same principals and read the same attributes of a repository.
 pub(super) struct Layer {
     pub(super) subject: Subject,
-    pub(super) view: View,
+    pub(super) view: AttributeView,
     /// The strongest outcome that the layer can have.
     pub(super) strongest: Outcome,
     policies: PolicySet,
@@ -97,7 +97,7 @@ impl ActionPolicies {
                 let strongest = if forbids { Outcome::Forbidden } else { Outcome::Permitted };
                 let names =
                     policies.policies().map(|policy| (policy.id().clone(), name(policy))).collect();
-                let view = View::new(reads, &policies);
+                let view = AttributeView::new(reads, &policies);
                 Layer { subject, view, strongest, policies, names }
             })
             .collect();
@@ -106,7 +106,7 @@ impl ActionPolicies {
 }
 
 impl Layer {
-    pub(super) fn judge(&self, authorizer: &Authorizer, question: &Question) -> Verdict {
+    pub(super) fn evaluate(&self, authorizer: &Authorizer, question: &DecisionInput) -> Verdict {
         let response =
             authorizer.is_authorized(&question.request, &self.policies, &question.entities);
         let (mut errors, mut failed) = (Vec::new(), Vec::new());

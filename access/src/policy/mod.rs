@@ -9,13 +9,13 @@ mod documents;
 mod entities;
 mod error;
 mod impossible;
-mod known;
 mod layer;
 mod matrix;
 mod per_caller;
 mod resource;
 #[cfg(test)]
 mod tests;
+mod verdict_cache;
 
 use std::collections::{BTreeMap, HashMap};
 use std::{fmt, thread};
@@ -32,9 +32,9 @@ pub use self::resource::{RepositoryAttributes, RequestAttributes, Resource, host
 
 use self::documents::{Documents, STACK_BYTES};
 use self::entities::EntityTypes;
-use self::known::{Key, Known};
 use self::layer::{ActionPolicies, Outcome, Verdict};
 use self::matrix::Vocabulary;
+use self::verdict_cache::{VerdictCache, VerdictKey};
 use crate::action::{Action, ResourceKind};
 use crate::caller::Caller;
 
@@ -56,7 +56,7 @@ pub struct PolicyEvaluator {
     authorizer: Authorizer,
     actions: BTreeMap<Action, ActionPolicies>,
     vocabulary: Vocabulary,
-    known: Known,
+    known: VerdictCache,
 }
 
 /// The repositories on which a caller may perform an action.
@@ -94,7 +94,7 @@ impl PolicyEvaluator {
             types,
             authorizer: Authorizer::new(),
             vocabulary: Vocabulary::of(&policies),
-            known: Known::default(),
+            known: VerdictCache::default(),
         })
     }
 
@@ -140,10 +140,10 @@ impl PolicyEvaluator {
             }
             let judge = || {
                 let resource = self.types.resource(resource, &layer.view)?;
-                let question = known.principal.ask(&policies.uid, resource)?;
-                Ok(layer.judge(&self.authorizer, &question))
+                let question = known.principal.decision_input(&policies.uid, resource)?;
+                Ok(layer.evaluate(&self.authorizer, &question))
             };
-            let verdict = match Key::new((action, number), resource, &layer.view) {
+            let verdict = match VerdictKey::new((action, number), resource, &layer.view) {
                 Some(key) => known.verdict(key, judge),
                 None => judge(),
             };
@@ -193,9 +193,9 @@ impl PolicyEvaluator {
                 let known = match decided.get(&class) {
                     Some(known) => *known,
                     None => {
-                        let question =
-                            principal.ask(&policies.uid, self.types.repository(&class)?)?;
-                        let verdict = layer.judge(&self.authorizer, &question);
+                        let question = principal
+                            .decision_input(&policies.uid, self.types.repository(&class)?)?;
+                        let verdict = layer.evaluate(&self.authorizer, &question);
                         visible.report(verdict.errors);
                         decided.insert(class, verdict.outcome);
                         verdict.outcome

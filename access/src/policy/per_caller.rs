@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_found_once_for_a_caller_and_a_basis() {
+    fn a_value_is_computed_once_per_caller_and_basis() {
         let (known, mut found) = (PerCaller::default(), 0);
         let mut get = |caller: &Caller, basis: u8| {
             known.get(caller, basis, |_, _| {

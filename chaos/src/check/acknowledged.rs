@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::facts::{Facts, Repository};
+use super::model::{Model, Repository};
 use super::{JUDGE, Verdict};
-use crate::history::{Answer, Call, Entry, Operation, Seen};
+use crate::history::{Answer, Call, Entry, FoundFiles, Operation};
 
-pub(super) fn check(entries: &[Entry], facts: &Facts, verdict: &mut Verdict) {
+pub(super) fn check(entries: &[Entry], facts: &Model, verdict: &mut Verdict) {
     let asked = entries.iter().filter_map(|entry| match entry {
         Entry::Operation(operation) if operation.client == JUDGE => Some(operation),
         _ => None,
@@ -34,9 +34,9 @@ pub(super) fn check(entries: &[Entry], facts: &Facts, verdict: &mut Verdict) {
     }
     for (name, repository) in facts {
         if repository.add_begun.is_some() {
-            kept(name, repository, last.get(name.as_str()).copied(), verdict);
+            check_existence(name, repository, last.get(name.as_str()).copied(), verdict);
             if let Some(unasked) = unasked.get(name.as_str()) {
-                promises(name, repository, unasked, verdict);
+                check_promised_commits(name, repository, unasked, verdict);
             }
         }
     }
@@ -45,11 +45,16 @@ pub(super) fn check(entries: &[Entry], facts: &Facts, verdict: &mut Verdict) {
         .filter(|(_, operation)| matches!(operation.answer, Answer::Shown { .. }))
         .map(|(name, _)| *name)
         .collect();
-    found(&asked, &there, facts, verdict);
+    check_final_searches(&asked, &there, facts, verdict);
 }
 
 /// Checks that an added repository exists unless its removal was requested, and that a removed one does not exist.
-fn kept(name: &str, repository: &Repository, last: Option<&Operation>, verdict: &mut Verdict) {
+fn check_existence(
+    name: &str,
+    repository: &Repository,
+    last: Option<&Operation>,
+    verdict: &mut Verdict,
+) {
     let Some(last) = last else {
         return verdict.violation(0, format!("at the end nobody could be asked about {name}"));
     };
@@ -69,7 +74,12 @@ fn kept(name: &str, repository: &Repository, last: Option<&Operation>, verdict: 
 }
 
 /// Checks that promised commits were indexed before the judge requested it.
-fn promises(name: &str, repository: &Repository, unasked: &Operation, verdict: &mut Verdict) {
+fn check_promised_commits(
+    name: &str,
+    repository: &Repository,
+    unasked: &Operation,
+    verdict: &mut Verdict,
+) {
     let Answer::Shown { commit, .. } = &unasked.answer else { return };
     let place = |id: &String| repository.commits.iter().position(|(commit, _)| commit == id);
     let number = commit.as_ref().and_then(place).map_or(0, |place| place + 1);
@@ -81,7 +91,12 @@ fn promises(name: &str, repository: &Repository, unasked: &Operation, verdict: &
 }
 
 /// Checks that the judge's last search through each node found exactly the newest commit of each existing repository.
-fn found(asked: &[&Operation], there: &BTreeSet<&str>, facts: &Facts, verdict: &mut Verdict) {
+fn check_final_searches(
+    asked: &[&Operation],
+    there: &BTreeSet<&str>,
+    facts: &Model,
+    verdict: &mut Verdict,
+) {
     let mut last: BTreeMap<&str, &Operation> = BTreeMap::new();
     for operation in asked {
         if matches!(operation.call, Call::Search { .. }) {
@@ -105,7 +120,7 @@ fn found(asked: &[&Operation], there: &BTreeSet<&str>, facts: &Facts, verdict: &
         for (name, seen) in repositories {
             let newest =
                 facts.get(name).map_or(0, |repository| repository.newest(operation.span.begun));
-            if !matches!(seen, Seen::Commit { number, .. } if *number == newest) {
+            if !matches!(seen, FoundFiles::Commit { number, .. } if *number == newest) {
                 verdict.violation(
                     at,
                     format!("at the end {node} finds {name} as {seen:?}, not {newest}"),

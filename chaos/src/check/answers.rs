@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use super::facts::{Facts, Repository};
+use super::model::{Model, Repository};
 use super::{Rules, Verdict};
-use crate::history::{Answer, Call, Entry, Operation, Seen};
+use crate::history::{Answer, Call, Entry, FoundFiles, Operation};
 
 /// Checks all search results, and all answers that a repository is unknown.
-pub(super) fn check(entries: &[Entry], facts: &Facts, rules: Rules, verdict: &mut Verdict) {
+pub(super) fn check(entries: &[Entry], facts: &Model, rules: Rules, verdict: &mut Verdict) {
     for entry in entries {
         let Entry::Operation(operation) = entry else { continue };
         match &operation.answer {
             Answer::Found { complete, repositories, .. } => {
                 verdict.answers += 1;
-                let judged = Judged { operation, rules, complete: *complete };
+                let judged = SearchCheck { operation, rules, complete: *complete };
                 judged.check(repositories, facts, verdict);
             }
             Answer::Unknown => unknown(operation, facts, verdict),
@@ -23,7 +23,7 @@ pub(super) fn check(entries: &[Entry], facts: &Facts, rules: Rules, verdict: &mu
 }
 
 /// Checks that no node denies a repository that was added and never removed.
-fn unknown(operation: &Operation, facts: &Facts, verdict: &mut Verdict) {
+fn unknown(operation: &Operation, facts: &Model, verdict: &mut Verdict) {
     let Some(name) = operation.call.repository() else { return };
     let Some(repository) = facts.get(name) else { return };
     let is_added = repository.added.is_some_and(|added| added < operation.span.begun);
@@ -37,14 +37,14 @@ fn unknown(operation: &Operation, facts: &Facts, verdict: &mut Verdict) {
     }
 }
 
-struct Judged<'a> {
+struct SearchCheck<'a> {
     operation: &'a Operation,
     rules: Rules,
     complete: bool,
 }
 
-impl Judged<'_> {
-    fn check(&self, found: &BTreeMap<String, Seen>, facts: &Facts, verdict: &mut Verdict) {
+impl SearchCheck<'_> {
+    fn check(&self, found: &BTreeMap<String, FoundFiles>, facts: &Model, verdict: &mut Verdict) {
         for name in found.keys().filter(|name| !facts.contains_key(*name)) {
             self.violation(verdict, &format!("{name}, which never was"));
         }
@@ -67,10 +67,16 @@ impl Judged<'_> {
         );
     }
 
-    fn present(&self, name: &str, repository: &Repository, seen: &Seen, verdict: &mut Verdict) {
+    fn present(
+        &self,
+        name: &str,
+        repository: &Repository,
+        seen: &FoundFiles,
+        verdict: &mut Verdict,
+    ) {
         let span = self.operation.span;
         // An incomplete answer may have any mixture of files, since it reports that parts are missing.
-        let Seen::Commit { number, id } = seen else {
+        let FoundFiles::Commit { number, id } = seen else {
             if self.complete {
                 self.violation(verdict, &format!("{name} as no commit has it: {seen:?}"));
             }

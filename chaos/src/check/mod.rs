@@ -2,7 +2,7 @@
 
 mod acknowledged;
 mod answers;
-mod facts;
+mod model;
 mod ownership;
 #[cfg(test)]
 mod tests;
@@ -33,7 +33,7 @@ pub(crate) struct Verdict {
 
 pub(crate) fn judge(entries: &[Entry], rules: Rules) -> Verdict {
     let mut verdict = Verdict::default();
-    let facts = facts::gather(entries);
+    let facts = model::gather(entries);
     answers::check(entries, &facts, rules, &mut verdict);
     acknowledged::check(entries, &facts, &mut verdict);
     ownership::check(entries, &mut verdict);

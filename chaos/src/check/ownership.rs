@@ -16,10 +16,10 @@ pub(super) fn check(entries: &[Entry], verdict: &mut Verdict) {
             _ => None,
         })
         .collect();
-    never_back(&views, verdict);
-    let maps = one_map_a_version(&views, verdict);
-    one_history(&maps, verdict);
-    leaders_never_return(&views, verdict);
+    check_versions_grow(&views, verdict);
+    let maps = check_one_map_per_version(&views, verdict);
+    check_epochs(&maps, verdict);
+    check_leaders(&views, verdict);
     let total = |shards: &Shards| shards.iter().map(|(epoch, _)| epoch).sum::<u64>();
     verdict.maps = maps.len();
     if let (Some(first), Some(last)) = (maps.values().next(), maps.values().last()) {
@@ -28,7 +28,7 @@ pub(super) fn check(entries: &[Entry], verdict: &mut Verdict) {
 }
 
 /// Checks that no process returns to an older map.
-fn never_back(views: &[&View], verdict: &mut Verdict) {
+fn check_versions_grow(views: &[&View], verdict: &mut Verdict) {
     let mut newest: HashMap<(&str, u32), u64> = HashMap::new();
     for view in views {
         let newest = newest.entry((&view.node, view.start)).or_default();
@@ -42,7 +42,10 @@ fn never_back(views: &[&View], verdict: &mut Verdict) {
 }
 
 /// Checks that each version of the map is the same on all nodes, and returns the maps by version.
-fn one_map_a_version<'a>(views: &[&'a View], verdict: &mut Verdict) -> BTreeMap<u64, &'a Shards> {
+fn check_one_map_per_version<'a>(
+    views: &[&'a View],
+    verdict: &mut Verdict,
+) -> BTreeMap<u64, &'a Shards> {
     let mut maps: BTreeMap<u64, &Shards> = BTreeMap::new();
     for view in views {
         let known = maps.entry(view.version).or_insert(&view.shards);
@@ -62,7 +65,7 @@ fn one_map_a_version<'a>(views: &[&'a View], verdict: &mut Verdict) -> BTreeMap<
 }
 
 /// Checks that epochs never decrease, and that an owner changes only together with the epoch.
-fn one_history(maps: &BTreeMap<u64, &Shards>, verdict: &mut Verdict) {
+fn check_epochs(maps: &BTreeMap<u64, &Shards>, verdict: &mut Verdict) {
     let mut last: Option<(u64, &Shards)> = None;
     for (version, shards) in maps {
         if let Some((before, earlier)) = last {
@@ -83,7 +86,7 @@ fn one_history(maps: &BTreeMap<u64, &Shards>, verdict: &mut Verdict) {
 }
 
 /// Within a term, leaders follow one another, since a node whose disk has a greater id may win again. None comes back.
-fn leaders_never_return(views: &[&View], verdict: &mut Verdict) {
+fn check_leaders(views: &[&View], verdict: &mut Verdict) {
     let mut terms: BTreeMap<(&str, u32, u64), Vec<&str>> = BTreeMap::new();
     for view in views {
         let Some(leader) = view.leader.as_deref() else { continue };

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{JUDGE, Rules, Verdict, judge};
-use crate::history::{Answer, Call, Entry, Operation, Push, Seen, Span, View};
+use crate::history::{Answer, Call, Entry, FoundFiles, Operation, Push, Span, View};
 
 const NAME: &str = "chaos/a";
 
@@ -30,11 +30,11 @@ fn shown(number: u32) -> Answer {
     Answer::Shown { state: "ready".to_owned(), commit: Some(format!("id{number}")) }
 }
 
-fn commit(number: u32) -> Option<Seen> {
-    Some(Seen::Commit { number, id: format!("id{number}") })
+fn commit(number: u32) -> Option<FoundFiles> {
+    Some(FoundFiles::Commit { number, id: format!("id{number}") })
 }
 
-fn found(complete: bool, seen: Option<Seen>) -> Answer {
+fn found(complete: bool, seen: Option<FoundFiles>) -> Answer {
     let repositories = seen.into_iter().map(|seen| (NAME.to_owned(), seen)).collect();
     Answer::Found { complete, skipped: Vec::new(), repositories }
 }
@@ -73,7 +73,7 @@ fn is_wrong(parts: &[Vec<Entry>], what: &str) {
 }
 
 #[test]
-fn what_may_be_is_not_wrong() {
+fn allowed_histories_have_no_violations() {
     for (begun, seen) in [
         // From the request until the commit is reported as indexed, any state is allowed.
         (12, None),
@@ -94,13 +94,13 @@ fn what_may_be_is_not_wrong() {
 }
 
 #[test]
-fn a_complete_answer_lacks_nothing_that_was_said_to_be_there() {
+fn a_complete_answer_has_every_commit_reported_as_indexed() {
     let searched = |seen| vec![search("searcher", 50, found(true, seen))];
     is_wrong(&[work(), searched(None), end()], "nothing of chaos/a, of which commit 2");
     is_wrong(&[work(), searched(commit(1)), end()], "at commit 1, when 2 was said to be indexed");
-    let mixture = Some(Seen::Mixture(BTreeMap::new()));
+    let mixture = Some(FoundFiles::Mixture(BTreeMap::new()));
     is_wrong(&[work(), searched(mixture), end()], "as no commit has it");
-    let strange = Some(Seen::Commit { number: 2, id: "id1".to_owned() });
+    let strange = Some(FoundFiles::Commit { number: 2, id: "id1".to_owned() });
     is_wrong(&[work(), searched(strange), end()], "with the id id1");
 }
 
@@ -112,7 +112,7 @@ fn a_copy_may_be_behind_for_as_long_as_it_is_allowed() {
 }
 
 #[test]
-fn nothing_is_found_before_it_is_there_or_after_it_is_gone() {
+fn results_before_a_push_or_after_a_removal_are_violations() {
     let early = vec![search("searcher", 10, found(true, commit(2)))];
     is_wrong(&[work(), early, end()], "at commit 2, before there was one");
     let unasked = vec![push(1, 5), search("searcher", 10, found(true, commit(1)))];
@@ -132,7 +132,7 @@ fn nothing_is_found_before_it_is_there_or_after_it_is_gone() {
 }
 
 #[test]
-fn a_removal_without_an_answer_leaves_both_open() {
+fn an_unacknowledged_removal_may_or_may_not_apply() {
     let asked = vec![call(Call::Remove, 60, Answer::Failed("cut off".to_owned()))];
     for seen in [None, commit(2)] {
         let searched = vec![search("searcher", 70, found(true, seen))];
@@ -141,7 +141,7 @@ fn a_removal_without_an_answer_leaves_both_open() {
 }
 
 #[test]
-fn what_was_promised_is_there_at_the_end() {
+fn promised_commits_are_indexed_at_the_end() {
     let ask = |begun, call: Call, answer| operation(JUDGE, span(begun, begun + 1), call, answer);
     let name = || NAME.to_owned();
     // The commit is indexed only after the judge has requested it.

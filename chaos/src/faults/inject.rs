@@ -11,21 +11,21 @@ use crate::history::{FaultRecord, Micros, Span};
 use crate::http::Request;
 use crate::network::SERVERS;
 use crate::random::Random;
-use crate::world::World;
+use crate::testbed::Testbed;
 
 /// Time limit for a node's stop, and for the others to notice its return.
-const STOP: Duration = Duration::from_secs(45);
+const STOP_TIMEOUT: Duration = Duration::from_secs(45);
 /// How long a fault waits for the right moment, such as an upload.
-const MOMENT: Duration = Duration::from_secs(15);
-const ASK: Duration = Duration::from_secs(5);
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const STATE_TIMEOUT: Duration = Duration::from_secs(15);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-struct Done {
+struct Injected {
     detail: String,
     nodes: Vec<usize>,
 }
 
-impl Done {
+impl Injected {
     fn new(detail: impl Into<String>, nodes: &[usize]) -> Self {
         Self { detail: detail.into(), nodes: nodes.to_vec() }
     }
@@ -37,7 +37,7 @@ impl Done {
 /// # Errors
 /// When the fault cannot be undone, or the cluster does not recover.
 pub(crate) fn inject(
-    world: &World,
+    world: &Testbed,
     number: u32,
     step: Step,
     bound: Duration,
@@ -62,13 +62,13 @@ pub(crate) fn inject(
 }
 
 struct Fault<'a> {
-    world: &'a World,
+    world: &'a Testbed,
     hold: u64,
     random: Random,
 }
 
 impl Fault<'_> {
-    fn run(&mut self, kind: Kind) -> Result<Done> {
+    fn run(&mut self, kind: Kind) -> Result<Injected> {
         match kind {
             Kind::KillOne => {
                 let victim = self.any();
@@ -114,21 +114,21 @@ impl Fault<'_> {
             Kind::FillDisk => self.fill_disk(),
             Kind::RestartStore => {
                 self.world.store.restart(Signal::SIGKILL)?;
-                Ok(Done::new("the object store was killed and is back", &[]))
+                Ok(Injected::new("the object store was killed and is back", &[]))
             }
             Kind::PauseStore => {
                 self.world.store.signal(Signal::SIGSTOP)?;
                 self.wait();
                 self.world.store.signal(Signal::SIGCONT)?;
-                Ok(Done::new(format!("the object store paused for {} ms", self.hold), &[]))
+                Ok(Injected::new(format!("the object store paused for {} ms", self.hold), &[]))
             }
             Kind::RestartDatabase => {
                 self.world.database.restart(Signal::SIGINT)?;
-                Ok(Done::new("the database was stopped and is back", &[]))
+                Ok(Injected::new("the database was stopped and is back", &[]))
             }
             Kind::CrashDatabase => {
                 self.world.database.restart(Signal::SIGQUIT)?;
-                Ok(Done::new("the database was stopped at once and is back", &[]))
+                Ok(Injected::new("the database was stopped at once and is back", &[]))
             }
             Kind::RollingRestart => self.rolling_restart(),
         }
@@ -139,14 +139,14 @@ impl Fault<'_> {
     }
 
     fn any(&mut self) -> usize {
-        self.random.place(self.world.nodes.len())
+        self.random.index_of(self.world.nodes.len())
     }
 
     /// Returns a node that is not in `than`.
     fn other(&mut self, than: &[usize]) -> usize {
         let left: Vec<usize> =
             (0..self.world.nodes.len()).filter(|place| !than.contains(place)).collect();
-        left[self.random.place(left.len())]
+        left[self.random.index_of(left.len())]
     }
 
     fn leader(&self) -> Result<usize> {
@@ -161,7 +161,7 @@ impl Fault<'_> {
         places.iter().map(|place| self.name(*place)).collect::<Vec<_>>().join(", ")
     }
 
-    fn kill(&self, victims: &[usize]) -> Result<Done> {
+    fn kill(&self, victims: &[usize]) -> Result<Injected> {
         for victim in victims {
             self.world.nodes[*victim].kill()?;
         }
@@ -170,39 +170,41 @@ impl Fault<'_> {
             self.world.nodes[*victim].start()?;
         }
         let names = self.names(victims);
-        Ok(Done::new(format!("{names} killed, started {} ms later", self.hold), victims))
+        Ok(Injected::new(format!("{names} killed, started {} ms later", self.hold), victims))
     }
 
-    fn kill_during_move(&mut self) -> Result<Done> {
+    fn kill_during_move(&mut self) -> Result<Injected> {
         let map = self.get(0, "/api/v1/cluster/shards").context("node-1 does not answer")?;
         let shards = map["shards"].as_array().map(Vec::as_slice).unwrap_or_default();
-        let shard = shards.get(self.random.place(shards.len())).context("a map without shards")?;
-        let owner = shard["owner"].as_str().and_then(|owner| self.world.place(owner));
+        let shard =
+            shards.get(self.random.index_of(shards.len())).context("a map without shards")?;
+        let owner = shard["owner"].as_str().and_then(|owner| self.world.index_of(owner));
         let owner = owner.context("a shard without an owner")?;
         let number = shard["shard"].as_u64().unwrap_or_default();
         let to = self.other(&[owner]);
         let target = format!("/api/v1/cluster/shards/{number}/move");
         let body = json!({"to": self.name(to)});
         let via = &self.world.nodes[self.any()];
-        let moved = Request::new("POST", target).json(&body).send(&via.host, ASK);
+        let moved = Request::new("POST", target).json(&body).send(&via.host, REQUEST_TIMEOUT);
         let status = moved.map_or_else(|error| error.to_string(), |reply| reply.status.to_string());
         std::thread::sleep(Duration::from_millis(self.random.below(300)));
-        let victim = [owner, to, self.leader()?][self.random.place(3)];
+        let victim = [owner, to, self.leader()?][self.random.index_of(3)];
         let done = self.kill(&[victim])?;
         let (from, to) = (self.name(owner), self.name(to));
         let detail = format!("shard {number} on its way from {from} to {to} ({status})");
-        Ok(Done { detail: format!("{detail}; {}", done.detail), ..done })
+        Ok(Injected { detail: format!("{detail}; {}", done.detail), ..done })
     }
 
-    fn kill_during_restore(&mut self) -> Result<Done> {
+    fn kill_during_restore(&mut self) -> Result<Injected> {
         let first = self.any();
         self.world.nodes[first].kill()?;
         let via = self.other(&[first]);
-        let second = self.moment(|fault| {
+        let second = self.wait_for_state(|fault| {
             let status = fault.get(via, "/api/v1/cluster")?;
             let unhealthy = status["unhealthyShards"].as_array()?.clone();
             let restoring = unhealthy.iter().filter(|shard| shard["state"] == "restoring");
-            let owners = restoring.filter_map(|shard| fault.world.place(shard["owner"].as_str()?));
+            let owners =
+                restoring.filter_map(|shard| fault.world.index_of(shard["owner"].as_str()?));
             owners.filter(|owner| *owner != first).last()
         });
         let victims: Vec<usize> = [Some(first), second].into_iter().flatten().collect();
@@ -219,14 +221,14 @@ impl Fault<'_> {
             }
             None => format!("{} killed; no restore was seen", self.name(first)),
         };
-        Ok(Done::new(detail, &victims))
+        Ok(Injected::new(detail, &victims))
     }
 
-    fn kill_during_upload(&mut self) -> Result<Done> {
-        let victim = self.moment(|fault| {
+    fn kill_during_upload(&mut self) -> Result<Injected> {
+        let victim = self.wait_for_state(|fault| {
             (0..fault.world.nodes.len()).find(|place| {
                 let metrics = fault.world.nodes[*place].get("/metrics");
-                metrics.is_some_and(|metrics| is_ahead(&metrics.text()))
+                metrics.is_some_and(|metrics| has_pending_uploads(&metrics.text()))
             })
         });
         // There may be no upload if all writers wait for a node whose disk was full.
@@ -234,10 +236,10 @@ impl Fault<'_> {
         let victim = victim.unwrap_or_else(|| self.any());
         let done = self.kill(&[victim])?;
         let unseen = if seen { "" } else { "; no upload was seen" };
-        Ok(Done { detail: format!("{}{unseen}", done.detail), ..done })
+        Ok(Injected { detail: format!("{}{unseen}", done.detail), ..done })
     }
 
-    fn kill_during_drain(&mut self) -> Result<Done> {
+    fn kill_during_drain(&mut self) -> Result<Injected> {
         let victim = self.any();
         let node = &self.world.nodes[victim];
         node.signal(Signal::SIGTERM)?;
@@ -250,10 +252,13 @@ impl Fault<'_> {
         self.wait();
         node.start()?;
         let when = if is_through { "had ended before" } else { "killed" };
-        Ok(Done::new(format!("{} asked to stop, {when} {after} ms later", node.name), &[victim]))
+        Ok(Injected::new(
+            format!("{} asked to stop, {when} {after} ms later", node.name),
+            &[victim],
+        ))
     }
 
-    fn lose_disk(&mut self) -> Result<Done> {
+    fn lose_disk(&mut self) -> Result<Injected> {
         let victim = self.any();
         let node = &self.world.nodes[victim];
         node.kill()?;
@@ -261,22 +266,22 @@ impl Fault<'_> {
         self.wait();
         node.start()?;
         let name = &node.name;
-        Ok(Done::new(
+        Ok(Injected::new(
             format!("{name} killed, started without its data {} ms later", self.hold),
             &[victim],
         ))
     }
 
-    fn pause(&self, victim: usize) -> Result<Done> {
+    fn pause(&self, victim: usize) -> Result<Injected> {
         let node = &self.world.nodes[victim];
         node.signal(Signal::SIGSTOP)?;
         self.wait();
         node.signal(Signal::SIGCONT)?;
-        Ok(Done::new(format!("{} paused for {} ms", node.name, self.hold), &[victim]))
+        Ok(Injected::new(format!("{} paused for {} ms", node.name, self.hold), &[victim]))
     }
 
     /// Drops packets from some nodes to the others, from the others to them, or both.
-    fn split(&self, some: &[usize], out: bool, into: bool) -> Result<Done> {
+    fn split(&self, some: &[usize], out: bool, into: bool) -> Result<Injected> {
         let nodes = &self.world.nodes;
         let others = (0..nodes.len()).filter(|place| !some.contains(place));
         let pairs: Vec<(usize, usize)> =
@@ -298,73 +303,75 @@ impl Fault<'_> {
             (true, false) => "not heard by the others",
             (false, _) => "not hearing the others",
         };
-        Ok(Done::new(format!("{} {how} for {} ms", self.names(some), self.hold), some))
+        Ok(Injected::new(format!("{} {how} for {} ms", self.names(some), self.hold), some))
     }
 
-    fn cut_from_servers(&mut self) -> Result<Done> {
+    fn cut_from_servers(&mut self) -> Result<Injected> {
         let victim = self.any();
         let node = &self.world.nodes[victim];
         node.host.lose(SERVERS)?;
         self.wait();
         node.host.deliver(SERVERS)?;
         let name = &node.name;
-        Ok(Done::new(
+        Ok(Injected::new(
             format!("{name} without database and object store for {} ms", self.hold),
             &[victim],
         ))
     }
 
-    fn fill_disk(&mut self) -> Result<Done> {
+    fn fill_disk(&mut self) -> Result<Injected> {
         let victim = self.any();
         let node = &self.world.nodes[victim];
         node.fill_disk()?;
         self.wait();
         node.free_disk()?;
-        Ok(Done::new(format!("{}'s disk full for {} ms", node.name, self.hold), &[victim]))
+        Ok(Injected::new(format!("{}'s disk full for {} ms", node.name, self.hold), &[victim]))
     }
 
-    fn rolling_restart(&mut self) -> Result<Done> {
+    fn rolling_restart(&mut self) -> Result<Injected> {
         let mut all: Vec<usize> = (0..self.world.nodes.len()).collect();
         self.random.shuffle(&mut all);
         for place in &all {
             let node = &self.world.nodes[*place];
             node.signal(Signal::SIGTERM)?;
-            match node.wait(STOP)? {
+            match node.wait(STOP_TIMEOUT)? {
                 Some(status) if status.success() => {}
                 Some(status) => {
                     self.world.history.wrong(format!("{} stopped with {status}", node.name))
                 }
                 None => {
-                    self.world.history.wrong(format!("{} did not stop within {STOP:?}", node.name));
+                    self.world
+                        .history
+                        .wrong(format!("{} did not stop within {STOP_TIMEOUT:?}", node.name));
                     node.kill()?;
                 }
             }
             node.start()?;
             node.wait_until_it_answers()?;
-            self.world.settle(STOP)?;
+            self.world.settle(STOP_TIMEOUT)?;
         }
-        Ok(Done::new(format!("restarted in turn: {}", self.names(&all)), &all))
+        Ok(Injected::new(format!("restarted in turn: {}", self.names(&all)), &all))
     }
 
     fn get(&self, place: usize, target: &str) -> Option<Value> {
         self.world.nodes[place].get(target).map(|reply| reply.json())
     }
 
-    /// Waits for a short-lived state, for up to [`MOMENT`].
-    fn moment<T>(&self, look: impl Fn(&Self) -> Option<T>) -> Option<T> {
-        let until = Instant::now() + MOMENT;
+    /// Waits for a short-lived state, for up to [`STATE_TIMEOUT`].
+    fn wait_for_state<T>(&self, look: impl Fn(&Self) -> Option<T>) -> Option<T> {
+        let until = Instant::now() + STATE_TIMEOUT;
         loop {
             let found = look(self);
             if found.is_some() || Instant::now() >= until {
                 return found;
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 }
 
 /// Returns whether a node's metrics show shards that are not uploaded yet.
-fn is_ahead(metrics: &str) -> bool {
+fn has_pending_uploads(metrics: &str) -> bool {
     metrics
         .lines()
         .filter_map(|line| line.strip_prefix("code_search_shards_not_uploaded "))

@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_named_is_broken() {
+    fn only_selected_faults_are_scheduled() {
         let kinds: Vec<Kind> =
             Schedule::new(1, &[Kind::Pause]).take(3).map(|step| step.kind).collect();
         assert_eq!(kinds, [Kind::Pause; 3]);

@@ -21,7 +21,7 @@ pub enum ConsensusError {
     #[error(
         "the log of the Raft group, {}, cannot be opened: {reason}. If another process of this node \
          runs, stop it; if the file is damaged, move it away: the node then joins the group anew, \
-         under another Raft id, as long as a majority of the voters is well",
+         under another Raft id, as long as a majority of the voters is healthy",
         path.display()
     )]
     Open { path: PathBuf, reason: String },

@@ -216,5 +216,5 @@ fn disks() {
     check("disk-entries", entries());
     check("disk-committed", Some(log_id(2, 9)));
     check("disk-snapshot-meta", snapshot_meta());
-    check("disk-snapshot", super::store::Held { map: Some(map()) });
+    check("disk-snapshot", super::store::SnapshotData { map: Some(map()) });
 }

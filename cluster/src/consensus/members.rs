@@ -55,7 +55,7 @@ impl Consensus {
                 return Err(ProposeError::UnknownLearner(*id));
             }
             if !members.votes(*id) {
-                self.has_caught_up(*id)?;
+                self.check_caught_up(*id)?;
             }
         }
         let before = members.wanted();
@@ -94,7 +94,7 @@ impl Consensus {
     }
 
     /// Checks that a learner has answered this leader and has nearly all of the log.
-    fn has_caught_up(&self, id: RaftId) -> Result<(), ProposeError> {
+    fn check_caught_up(&self, id: RaftId) -> Result<(), ProposeError> {
         let metrics = self.raft.metrics().borrow().clone();
         let Some(replication) = metrics.replication else {
             return Err(ProposeError::NotLeader { leader: self.status().leader_node });

@@ -48,9 +48,9 @@ pub use electorate::Electorate;
 pub use error::{ConsensusError, ProposeError, TransportError};
 pub use limits::{MAX_COMMAND_BYTES, MAX_MESSAGE_BYTES};
 pub use network::RaftTransport;
-pub use recover::{RaftDisk, Remains};
+pub use recover::{DiskContents, RaftDisk};
 pub use status::{Role, Status};
-pub use store::Pace;
+pub use store::DiskScheduler;
 #[cfg(feature = "mistakes")]
 pub use store::forget_to_sync_votes;
 pub use types::{RaftId, RaftNode};
@@ -58,8 +58,11 @@ pub use types::{RaftId, RaftNode};
 use crate::codec;
 use crate::shard_map::{Command, Outcome, ShardMap};
 use network::Network;
-use store::{Identity, Machine, Published, Store};
+use store::{Identity, PublishedMap, StateMachine, Store};
 use types::{Raft, Request};
+
+#[doc(hidden)]
+pub use crate::compat::consensus::*;
 
 const MADE: &str = "made the shard map";
 
@@ -70,7 +73,7 @@ pub struct Consensus {
     incarnation: Arc<AtomicU32>,
     config: ConsensusConfig,
     store: Store,
-    published: Published,
+    published: PublishedMap,
     removed: watch::Sender<bool>,
     status: watch::Sender<Status>,
     watcher: JoinHandle<()>,
@@ -102,7 +105,7 @@ impl Consensus {
             let kept = store::set_aside(&config.folder, config.incarnation)?;
             tracing::warn!(
                 kept = %kept.display(),
-                "the Raft group was made anew since this node took part in it; it joins the new one"
+                "the Raft group was recreated since this node took part in it; it joins the new one"
             );
             store = Store::open_blocking(&config.folder).await?;
         }
@@ -114,7 +117,7 @@ impl Consensus {
         config: ConsensusConfig,
         transport: Arc<dyn RaftTransport>,
         database: redb::Database,
-        pace: Arc<dyn Pace>,
+        pace: Arc<dyn DiskScheduler>,
     ) -> Result<Self, ConsensusError> {
         let store = Store::with(database);
         let store = store.map_err(|error| ConsensusError::open(&config.folder, error))?;
@@ -138,7 +141,7 @@ impl Consensus {
             store.close().await;
             return Err(ConsensusError::OtherDisk { found: cluster, wanted: config.cluster });
         }
-        let machine = Machine::open(store.clone(), cluster, config.shards).await?;
+        let machine = StateMachine::open(store.clone(), cluster, config.shards).await?;
         let published = machine.published();
         let removed = watch::Sender::new(false);
         let incarnation = Arc::new(AtomicU32::new(incarnation));
@@ -156,7 +159,7 @@ impl Consensus {
         raft.with_raft_state(|_| ()).await.map_err(ConsensusError::stopped)?;
         let first = Status::new(&raft.metrics().borrow(), &store, false);
         let status = watch::Sender::new(first);
-        let watcher = Watcher {
+        let watcher = StatusWatcher {
             raft: raft.clone(),
             store: store.clone(),
             removed: removed.clone(),
@@ -188,7 +191,7 @@ impl Consensus {
     }
 
     /// Returns whether this disk has ever been in a group.
-    pub fn has_a_past(&self) -> bool {
+    pub fn has_been_member(&self) -> bool {
         self.has_log() || self.raft.metrics().borrow().current_term > 0
     }
 
@@ -286,7 +289,7 @@ impl Consensus {
     /// Stops this node's member and releases its file, so that [`Self::open`] can be called again. The node remains a
     /// member of the group.
     pub async fn shutdown(&self) {
-        self.store.wait_no_more();
+        self.store.cancel_waits();
         if let Err(error) = self.raft.shutdown().await {
             tracing::error!(%error, "the Raft task did not stop cleanly");
         }
@@ -318,7 +321,7 @@ impl Drop for Consensus {
             return;
         }
         self.watcher.abort();
-        self.store.wait_no_more();
+        self.store.cancel_waits();
         let (raft, store) = (self.raft.clone(), self.store.clone());
         // Without a runtime, openraft's task has already ended.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
@@ -330,14 +333,14 @@ impl Drop for Consensus {
 }
 
 /// Updates the status from openraft's metrics.
-struct Watcher {
+struct StatusWatcher {
     raft: Raft,
     store: Store,
     removed: watch::Sender<bool>,
     status: watch::Sender<Status>,
 }
 
-impl Watcher {
+impl StatusWatcher {
     async fn run(self) {
         let mut metrics = self.raft.metrics();
         let mut removed = self.removed.subscribe();

@@ -41,7 +41,7 @@ pub trait RaftTransport: Send + Sync + 'static {
     ) -> Result<Vec<u8>, TransportError>;
 }
 
-/// Creates a [`Link`] for each member that openraft sends messages to.
+/// Creates a [`MemberConnection`] for each member that openraft sends messages to.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub transport: Arc<dyn RaftTransport>,
@@ -55,7 +55,7 @@ pub(crate) struct Network {
     pub removed: watch::Sender<bool>,
 }
 
-pub(crate) struct Link {
+pub(crate) struct MemberConnection {
     network: Network,
     target: RaftId,
     node: RaftNode,
@@ -64,21 +64,21 @@ pub(crate) struct Link {
 type Failure<E> = RPCError<RaftId, RaftNode, RaftError<RaftId, E>>;
 
 /// The reason why a message has no usable answer.
-enum Unanswered {
+enum CallError {
     TooLarge(CodecError),
     Transport(TransportError),
     Answer(CodecError),
 }
 
 impl RaftNetworkFactory<Types> for Network {
-    type Network = Link;
+    type Network = MemberConnection;
 
-    async fn new_client(&mut self, target: RaftId, node: &RaftNode) -> Link {
-        Link { network: self.clone(), target, node: node.clone() }
+    async fn new_client(&mut self, target: RaftId, node: &RaftNode) -> MemberConnection {
+        MemberConnection { network: self.clone(), target, node: node.clone() }
     }
 }
 
-impl RaftNetwork<Types> for Link {
+impl RaftNetwork<Types> for MemberConnection {
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
@@ -87,7 +87,7 @@ impl RaftNetwork<Types> for Link {
         let entries = request.entries.len() as u64;
         let answer = self.call(wire::APPEND, request, &option).await;
         answer.map_err(|failure| match failure {
-            Unanswered::TooLarge(error) if entries > 1 => RPCError::PayloadTooLarge(
+            CallError::TooLarge(error) if entries > 1 => RPCError::PayloadTooLarge(
                 PayloadTooLarge::new_entries_hint(entries / 2).with_source_error(&error),
             ),
             other => self.failure(RPCTypes::AppendEntries, other),
@@ -133,33 +133,33 @@ impl RaftNetwork<Types> for Link {
     }
 }
 
-impl Link {
+impl MemberConnection {
     async fn call<Q: Serialize, A: DeserializeOwned>(
         &self,
         kind: &'static str,
         body: Q,
         option: &RPCOption,
-    ) -> Result<A, Unanswered> {
+    ) -> Result<A, CallError> {
         let Network { transport, cluster, incarnation, id, .. } = &self.network;
         let (cluster, incarnation) = (*cluster, incarnation.load(Ordering::Relaxed));
         let envelope = Envelope { cluster, incarnation, from: *id, to: self.target, body };
-        let payload = envelope.encode().map_err(Unanswered::TooLarge)?;
+        let payload = envelope.encode().map_err(CallError::TooLarge)?;
         let deadline = option.hard_ttl();
         let answer = transport.call(self.target, &self.node, kind, payload, deadline);
-        let answer = answer.await.map_err(Unanswered::Transport)?;
-        codec::decode(&answer, MAX_MESSAGE_BYTES).map_err(Unanswered::Answer)
+        let answer = answer.await.map_err(CallError::Transport)?;
+        codec::decode(&answer, MAX_MESSAGE_BYTES).map_err(CallError::Answer)
     }
 
-    fn failure<E: std::error::Error>(&self, action: RPCTypes, failure: Unanswered) -> Failure<E> {
+    fn failure<E: std::error::Error>(&self, action: RPCTypes, failure: CallError) -> Failure<E> {
         match failure {
-            Unanswered::Transport(TransportError::Timeout(timeout)) => {
+            CallError::Transport(TransportError::Timeout(timeout)) => {
                 let (id, target) = (self.network.id, self.target);
                 Timeout { action, id, target, timeout }.into()
             }
-            Unanswered::Transport(error) => Unreachable::new(&error).into(),
+            CallError::Transport(error) => Unreachable::new(&error).into(),
             // The same message would be too large again, so openraft must not retry at once.
-            Unanswered::TooLarge(error) => Unreachable::new(&error).into(),
-            Unanswered::Answer(error) => NetworkError::new(&error).into(),
+            CallError::TooLarge(error) => Unreachable::new(&error).into(),
+            CallError::Answer(error) => NetworkError::new(&error).into(),
         }
     }
 }

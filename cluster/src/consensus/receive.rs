@@ -25,7 +25,7 @@ impl Consensus {
         target: RaftId,
         payload: &[u8],
     ) -> Result<Vec<u8>, ConsensusError> {
-        self.is_for_me(target)?;
+        self.check_target(target)?;
         match kind {
             wire::APPEND => self.receive_append(self.open_envelope(payload).await?).await,
             wire::VOTE => self.receive_ballot(self.open_envelope(payload).await?).await,
@@ -37,7 +37,7 @@ impl Consensus {
         }
     }
 
-    fn is_for_me(&self, asked: RaftId) -> Result<(), ConsensusError> {
+    fn check_target(&self, asked: RaftId) -> Result<(), ConsensusError> {
         match asked == self.raft_id {
             true => Ok(()),
             false => Err(ConsensusError::OtherRaftId { asked, mine: self.raft_id }),
@@ -53,18 +53,18 @@ impl Consensus {
         if theirs != ours {
             return Err(ConsensusError::OtherCluster { theirs, ours });
         }
-        self.is_for_me(envelope.to)?;
-        self.is_of_this_group(envelope.incarnation).await?;
+        self.check_target(envelope.to)?;
+        self.check_incarnation(envelope.incarnation).await?;
         Ok(envelope)
     }
 
     /// Checks a message's incarnation of the group. A disk that was never in a group adopts the first one it sees.
-    async fn is_of_this_group(&self, theirs: u32) -> Result<(), ConsensusError> {
+    async fn check_incarnation(&self, theirs: u32) -> Result<(), ConsensusError> {
         let ours = self.incarnation();
         if theirs == ours {
             return Ok(());
         }
-        if theirs < ours || self.has_a_past() {
+        if theirs < ours || self.has_been_member() {
             return Err(ConsensusError::OtherIncarnation { theirs, ours });
         }
         self.store.adopt(theirs).await?;
@@ -83,7 +83,7 @@ impl Consensus {
     }
 
     async fn receive_ballot(&self, envelope: Envelope<Ballot>) -> Result<Vec<u8>, ConsensusError> {
-        if self.surely_knows_not(envelope.from) {
+        if self.is_certainly_not_member(envelope.from) {
             return encode(&BallotAnswer::NotMember);
         }
         let answer = self.raft.vote(envelope.body).await.map_err(ConsensusError::stopped)?;
@@ -110,7 +110,7 @@ impl Consensus {
     /// Returns whether this node certainly leads and the candidate is not a member. A leader that was cut off may not
     /// have heard of members that a newer leader added, so a majority must have confirmed it within the minimum
     /// election time.
-    fn surely_knows_not(&self, candidate: RaftId) -> bool {
+    fn is_certainly_not_member(&self, candidate: RaftId) -> bool {
         let status = self.status();
         let confirmed = status
             .quorum_ack_millis

@@ -13,7 +13,7 @@ use openraft::{CommittedLeaderId, LogIdOptionExt, RaftLogReader};
 use uuid::Uuid;
 
 use super::error::ConsensusError;
-use super::store::{Held, Identity, Machine, Pace, Store};
+use super::store::{DiskScheduler, Identity, SnapshotData, StateMachine, Store};
 use super::types::{LogId, Membership, RaftId, RaftNode, SnapshotMeta};
 use crate::shard_map::ShardMap;
 
@@ -25,7 +25,7 @@ pub struct RaftDisk {
 
 /// The contents of a Raft file.
 #[derive(Clone, Debug)]
-pub struct Remains {
+pub struct DiskContents {
     pub raft_id: RaftId,
     pub incarnation: u32,
     /// The newest map; `None` if the disk has not received one.
@@ -48,7 +48,7 @@ impl RaftDisk {
     /// Like [`Self::open`], but on the database of a simulated disk.
     pub fn open_paced(
         database: redb::Database,
-        pace: Arc<dyn Pace>,
+        pace: Arc<dyn DiskScheduler>,
     ) -> Result<Self, ConsensusError> {
         let folder = PathBuf::new();
         let store = Store::with(database).map_err(|error| ConsensusError::open(&folder, error))?;
@@ -56,18 +56,18 @@ impl RaftDisk {
     }
 
     /// Reads the contents; `None` if the disk has never been in a group.
-    pub async fn remains(
+    pub async fn contents(
         &self,
         cluster: Uuid,
         shards: u32,
-    ) -> Result<Option<Remains>, ConsensusError> {
+    ) -> Result<Option<DiskContents>, ConsensusError> {
         let Some(identity) = self.store.known_identity().await? else { return Ok(None) };
         if identity.cluster != cluster {
             let found = identity.cluster;
             return Err(ConsensusError::OtherDisk { found, wanted: cluster });
         }
         let mut store = self.store.clone();
-        let mut machine = Machine::open(store.clone(), cluster, shards).await?;
+        let mut machine = StateMachine::open(store.clone(), cluster, shards).await?;
         let (snapshot, _) = machine.applied_state().await.map_err(ConsensusError::stopped)?;
         let entries = store.try_get_log_entries(snapshot.next_index()..).await;
         let entries = entries.map_err(ConsensusError::stopped)?;
@@ -76,7 +76,7 @@ impl RaftDisk {
         let membership = membership.membership();
         let is_voter = |id: &RaftId| membership.voter_ids().any(|voter| voter == *id);
         let voters = membership.nodes().filter(|(id, _)| is_voter(id));
-        Ok(Some(Remains {
+        Ok(Some(DiskContents {
             raft_id: identity.raft_id,
             incarnation: identity.incarnation,
             map: map.map(|map| ShardMap::clone(&map)),
@@ -87,34 +87,35 @@ impl RaftDisk {
 
     /// Recreates the group with this disk as its only voter and with this map. The old file is kept under another name.
     /// After a crash, the disk has either the old group or the new one.
-    pub async fn make_anew(
+    pub async fn recreate(
         self,
         node: RaftNode,
         incarnation: u32,
         map: ShardMap,
-        remains: Option<&Remains>,
+        remains: Option<&DiskContents>,
     ) -> Result<RaftId, ConsensusError> {
-        let (identity, meta) = beginning(node, incarnation, map.cluster(), remains);
-        let (held, raft_id) = (Held { map: Some(map) }, identity.raft_id);
+        let (identity, meta) = initial_state(node, incarnation, map.cluster(), remains);
+        let (held, raft_id) = (SnapshotData { map: Some(map) }, identity.raft_id);
         let replaced = Store::replace(&self.folder, identity, &meta, &held).await;
         // The lock is held up to here, so that no other process opens the file.
         self.store.close().await;
         replaced.map(|()| raft_id)
     }
 
-    /// Like [`Self::make_anew`], but writes to another simulated disk, which must be empty. Simulated disks have no
+    /// Like [`Self::recreate`], but writes to another simulated disk, which must be empty. Simulated disks have no
     /// folder in which files could be renamed.
-    pub async fn make_anew_on(
+    pub async fn recreate_on(
         self,
         empty: Self,
         node: RaftNode,
         incarnation: u32,
         map: ShardMap,
-        remains: Option<&Remains>,
+        remains: Option<&DiskContents>,
     ) -> Result<RaftId, ConsensusError> {
-        let (identity, meta) = beginning(node, incarnation, map.cluster(), remains);
+        let (identity, meta) = initial_state(node, incarnation, map.cluster(), remains);
         let raft_id = identity.raft_id;
-        let written = empty.store.write_new(identity, &meta, &Held { map: Some(map) }).await;
+        let written =
+            empty.store.write_new(identity, &meta, &SnapshotData { map: Some(map) }).await;
         self.store.close().await;
         empty.store.close().await;
         written?;
@@ -127,11 +128,11 @@ impl RaftDisk {
 }
 
 /// Returns the disk's identity in the new group, and the membership and log position with which the group begins.
-fn beginning(
+fn initial_state(
     node: RaftNode,
     incarnation: u32,
     cluster: Uuid,
-    remains: Option<&Remains>,
+    remains: Option<&DiskContents>,
 ) -> (Identity, SnapshotMeta) {
     let raft_id = RaftId::random();
     let last = remains.and_then(|remains| remains.last);

@@ -20,7 +20,7 @@ pub const LARGEST_MESSAGE: usize = 65_507;
 const WAIT: Duration = Duration::from_millis(500);
 /// Interval between attempts to read. The datagram has nearly always arrived when the send returns, so our sockets are
 /// read without waiting for readiness.
-const AGAIN: Duration = Duration::from_millis(1);
+const RETRY_INTERVAL: Duration = Duration::from_millis(1);
 const LOOPBACK: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
 pub struct Encoder {
@@ -51,7 +51,7 @@ impl Encoder {
             if started.elapsed() > WAIT {
                 bail!("a datagram was lost within this machine");
             }
-            sleep(AGAIN).await;
+            sleep(RETRY_INTERVAL).await;
         };
         ensure!(length == sent, "{sent} bytes were sent within this machine and {length} came");
         Ok(&self.buffer[..length])
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn messages_come_back_and_others_do_not() {
+    async fn messages_round_trip_and_invalid_bytes_are_dropped() {
         let mut encoder = Encoder::open().await.unwrap();
         let mut decoder = Decoder::open().await.unwrap();
         let good = encoder.encode(bad_cluster(ProtocolVersion::V1)).await.unwrap().to_vec();
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn strangers_on_this_machine_are_not_heard() {
+    async fn datagrams_of_other_processes_are_ignored() {
         let mut encoder = Encoder::open().await.unwrap();
         let mut decoder = Decoder::open().await.unwrap();
         let good = encoder.encode(bad_cluster(ProtocolVersion::V0)).await.unwrap().to_vec();

@@ -38,19 +38,19 @@ pub struct Counters {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Counting {
-    refused: [(AtomicU64, Seldom); Rejection::ALL.len()],
+pub(super) struct AtomicCounters {
+    refused: [(AtomicU64, LogThrottle); Rejection::ALL.len()],
     clocks_off: Mutex<BTreeMap<SocketAddr, Instant>>,
-    hostile_values: (AtomicU64, Seldom),
-    overrun: (AtomicU64, Seldom),
-    send_failures: (AtomicU64, Seldom),
+    hostile_values: (AtomicU64, LogThrottle),
+    overrun: (AtomicU64, LogThrottle),
+    send_failures: (AtomicU64, LogThrottle),
     packets_sent: AtomicU64,
     bytes_sent: AtomicU64,
     packets_received: AtomicU64,
     bytes_received: AtomicU64,
 }
 
-impl Counting {
+impl AtomicCounters {
     pub fn refused(&self, reason: Rejection, from: SocketAddr) {
         let (count, seldom) = &self.refused[reason as usize];
         let count = add(count, 1);
@@ -127,9 +127,9 @@ fn add(count: &AtomicU64, more: u64) -> u64 {
 
 /// Limits log messages of one kind to one per [`LOG_EVERY`].
 #[derive(Debug, Default)]
-pub(super) struct Seldom(Mutex<Option<Instant>>);
+pub(super) struct LogThrottle(Mutex<Option<Instant>>);
 
-impl Seldom {
+impl LogThrottle {
     /// Returns whether a message is due, and records it.
     pub fn now(&self) -> bool {
         let mut last = self.0.lock();

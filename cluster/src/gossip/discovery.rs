@@ -13,7 +13,7 @@ use chitchat::ChitchatHandle;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior};
 
-use super::counters::Seldom;
+use super::counters::LogThrottle;
 use super::observe::Peer;
 use super::resolve::{Resolve, ResolveError};
 use super::seeds::Seed;
@@ -24,16 +24,16 @@ const RESOLVE_EVERY: Duration = Duration::from_secs(15);
 /// Interval of name resolution without a live peer.
 const RESOLVE_ALONE: Duration = Duration::from_secs(1);
 /// Number of seeds that a node without a live peer contacts in each interval.
-const ASKED_ALONE: usize = 5;
+const SEEDS_WHILE_ALONE: usize = 5;
 /// A node with live peers contacts one other seed every this many intervals.
-const ASKED_SELDOM: u64 = 10;
+const INTERVALS_PER_SEED: u64 = 10;
 
 type Peers = watch::Receiver<Arc<BTreeMap<NodeName, Peer>>>;
 /// The last known addresses of each seed.
-pub type Found = BTreeMap<String, BTreeSet<SocketAddr>>;
+pub type SeedAddresses = BTreeMap<String, BTreeSet<SocketAddr>>;
 
 /// Resolves one seed repeatedly.
-pub struct Finder {
+pub struct SeedResolver {
     pub seed: Seed,
     pub resolver: Arc<dyn Resolve>,
     /// Whether this node can send to IPv6 addresses.
@@ -42,10 +42,10 @@ pub struct Finder {
     pub peers: Peers,
 }
 
-impl Finder {
+impl SeedResolver {
     /// Updates `found` until its receivers are gone.
-    pub async fn run(self, found: watch::Sender<Found>) {
-        let complaint = Seldom::default();
+    pub async fn run(self, found: watch::Sender<SeedAddresses>) {
+        let complaint = LogThrottle::default();
         let seed = &self.seed;
         while !found.is_closed() {
             match self.find().await {
@@ -61,7 +61,7 @@ impl Finder {
             if !seed.is_name() {
                 return;
             }
-            tokio::time::sleep(match has_company(&self.me, &self.peers) {
+            tokio::time::sleep(match has_live_peer(&self.me, &self.peers) {
                 true => RESOLVE_EVERY,
                 false => RESOLVE_ALONE,
             })
@@ -79,22 +79,22 @@ impl Finder {
     }
 }
 
-fn has_company(me: &NodeName, peers: &Peers) -> bool {
+fn has_live_peer(me: &NodeName, peers: &Peers) -> bool {
     peers.borrow().values().any(|peer| peer.name != *me && peer.alive())
 }
 
-pub async fn ask(
+pub async fn contact_seeds(
     handle: Arc<ChitchatHandle>,
     me: NodeName,
     myself: BTreeSet<SocketAddr>,
     peers: Peers,
-    found: watch::Receiver<Found>,
+    found: watch::Receiver<SeedAddresses>,
     interval: Duration,
 ) {
     let mut ticks = tokio::time::interval_at(Instant::now(), interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // Each node starts at its own address, so that nodes which start together contact different seeds.
-    let mut turn = Turn { tick: 0, last: myself.last().copied() };
+    let mut turn = SeedRotation { tick: 0, last: myself.last().copied() };
     loop {
         ticks.tick().await;
         let company: BTreeSet<SocketAddr> = {
@@ -112,12 +112,12 @@ pub async fn ask(
 }
 
 /// Selects the seeds to contact, in turn.
-struct Turn {
+struct SeedRotation {
     tick: u64,
     last: Option<SocketAddr>,
 }
 
-impl Turn {
+impl SeedRotation {
     /// Returns the seeds to contact now, without this node and its live peers.
     fn next(
         &mut self,
@@ -128,8 +128,8 @@ impl Turn {
         let tick = self.tick;
         self.tick = tick.wrapping_add(1);
         let many = match company.is_empty() {
-            true => ASKED_ALONE,
-            false if tick.is_multiple_of(ASKED_SELDOM) => 1,
+            true => SEEDS_WHILE_ALONE,
+            false if tick.is_multiple_of(INTERVALS_PER_SEED) => 1,
             false => return Vec::new(),
         };
         let after = seeds.iter().filter(|seed| self.last.is_none_or(|last| **seed > last));
@@ -152,9 +152,9 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_alone_asks_everyone_in_turn() {
+    fn a_node_without_peers_contacts_all_seeds_in_turn() {
         let (seeds, myself) = (addresses(1..13), addresses(3..4));
-        let mut turn = Turn { tick: 0, last: None };
+        let mut turn = SeedRotation { tick: 0, last: None };
         let asked: Vec<_> =
             (0..3).flat_map(|_| turn.next(&seeds, &myself, &BTreeSet::new())).collect();
         assert_eq!(asked.len(), 15);
@@ -164,9 +164,9 @@ mod tests {
     }
 
     #[test]
-    fn in_company_those_that_are_missing_are_asked_now_and_then() {
+    fn a_node_with_peers_contacts_missing_seeds_occasionally() {
         let (seeds, myself, company) = (addresses(1..6), addresses(1..2), addresses(2..4));
-        let mut turn = Turn { tick: 0, last: None };
+        let mut turn = SeedRotation { tick: 0, last: None };
         let asked: Vec<_> = (0..40).flat_map(|_| turn.next(&seeds, &myself, &company)).collect();
         let ports: Vec<u16> = asked.iter().map(SocketAddr::port).collect();
         assert_eq!(ports, [4, 5, 4, 5]);

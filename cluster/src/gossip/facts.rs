@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use thiserror::Error;
 
 use super::group::{self, GroupFacts, KnownVoters};
-use super::restores::{self, Restoring};
+use super::restores::{self, RestoreProgress};
 use super::{keys, sizes};
 use crate::name::ShardId;
 
@@ -53,7 +53,7 @@ pub struct Facts {
     /// 2.2%.
     pub read_only_bytes: BTreeMap<ShardId, u64>,
     /// Shards that are being restored or copied to the node. Peers get only a few of them.
-    pub restores: BTreeMap<ShardId, Restoring>,
+    pub restores: BTreeMap<ShardId, RestoreProgress>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -236,7 +236,7 @@ mod tests {
             shards_serving: 3,
             shard_bytes: [(ShardId(1), 1 << 30), (ShardId(900), 0)].into(),
             read_only_bytes: [(ShardId(2), 1 << 20)].into(),
-            restores: [(ShardId(7), Restoring { done: 5, total: 9, elapsed_ms: 12 })].into(),
+            restores: [(ShardId(7), RestoreProgress { done: 5, total: 9, elapsed_ms: 12 })].into(),
         }
     }
 
@@ -247,14 +247,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_gossiped_is_read() {
+    fn facts_round_trip() {
         assert_eq!(read(&facts().entries()), facts());
         let zoneless = Facts { zone: None, ..facts() };
         assert_eq!(read(&zoneless.entries()), zoneless);
     }
 
     #[test]
-    fn a_disk_that_fills_slowly_is_told_of_seldom() {
+    fn small_changes_of_free_space_are_not_gossiped() {
         let told = |free| read(&Facts { disk_free: free, ..facts() }.entries()).disk_free;
         let values: std::collections::BTreeSet<u64> =
             (0..1_000).map(|n| told((1 << 39) + n * 4_096)).collect();

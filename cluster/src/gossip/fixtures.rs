@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::facts::Facts;
 use super::group::{GroupFacts, KnownVoters};
-use super::restores::Restoring;
+use super::restores::RestoreProgress;
 use crate::name::ShardId;
 
 /// Returns a node's facts as the first version gossiped them.
@@ -43,16 +43,16 @@ fn read(entries: &BTreeMap<String, String>) -> Facts {
 }
 
 #[test]
-fn what_the_first_version_gossips_is_read() {
+fn facts_of_the_first_version_are_read() {
     assert_eq!(read(&fixture("gossip-facts")), first());
 }
 
 #[test]
-fn what_is_gossiped_is_what_is_written_down() {
+fn gossiped_facts_match_the_fixture() {
     let facts = Facts {
         group: GroupFacts { term: 3, votes: true, leads: true, committed: 77 },
         voters: Some(KnownVoters { since: 12, ids: [3, 9_007_199_254_740_991].into() }),
-        restores: [(ShardId(7), Restoring { done: 5, total: 9, elapsed_ms: 12 })].into(),
+        restores: [(ShardId(7), RestoreProgress { done: 5, total: 9, elapsed_ms: 12 })].into(),
         read_only_bytes: [(ShardId(2), 1 << 20)].into(),
         ..first()
     };

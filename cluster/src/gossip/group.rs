@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_and_nothing_else() {
+    fn values_round_trip_and_other_text_is_refused() {
         for (votes, leads) in [(false, false), (true, false), (true, true)] {
             let facts = GroupFacts { term: u64::MAX, votes, leads, committed: u64::MAX };
             assert_eq!(read(&write(facts)), Some(facts));

@@ -14,9 +14,9 @@ use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::Instant;
 
 use super::config::{GossipConfig, GossipError};
-use super::counters::{Counters, Counting};
+use super::counters::{AtomicCounters, Counters};
 use super::facts::Facts;
-use super::observe::{Liveness, Observer, Peer, Sight};
+use super::observe::{Liveness, NodeSample, Observer, Peer};
 use super::resolve::{Resolve, SystemResolver};
 use super::seal::{ClusterKeys, SealError};
 use super::seeds::Seed;
@@ -30,11 +30,11 @@ const PHI_THRESHOLD: f64 = 8.0;
 /// Number of heartbeat intervals that are remembered for each node.
 const PHI_WINDOW: usize = 200;
 /// Number of peers that get urgent changes at once. They pass them on.
-const TOLD_AT_ONCE: usize = 4;
+const URGENT_FANOUT: usize = 4;
 /// How often chitchat's state is read in an interval. This bounds the error in the age of a heartbeat.
-const LOOKS: u32 = 5;
+const READS_PER_INTERVAL: u32 = 5;
 /// Maximum number of reads in an interval when changes arrive.
-const LOOKS_AT_NEWS: u32 = 10;
+const MAX_READS_PER_INTERVAL: u32 = 10;
 
 type Peers = Arc<BTreeMap<NodeName, Peer>>;
 
@@ -47,7 +47,7 @@ pub struct Membership {
     interval: Duration,
     peers: watch::Receiver<Peers>,
     superseded: watch::Receiver<bool>,
-    counting: Arc<Counting>,
+    counting: Arc<AtomicCounters>,
     seals: Arc<Seals>,
     thread: GossipThread,
 }
@@ -82,7 +82,7 @@ impl Membership {
         entries: Vec<(String, String)>,
         resolver: Arc<dyn Resolve>,
     ) -> Result<Self, GossipError> {
-        let counting = Arc::new(Counting::default());
+        let counting = Arc::new(AtomicCounters::default());
         let (socket, address) = bind(&config).await?;
         let seeds = config.join.iter().map(|seed| Seed::parse(seed, address.port()));
         let seeds = seeds.collect::<Result<Vec<Seed>, _>>()?;
@@ -102,7 +102,7 @@ impl Membership {
             Arc::clone(&counting),
         );
         let (watcher, peers, superseded) =
-            Watcher::new(observer, Arc::clone(&chitchat), config.interval).await;
+            PeerWatcher::new(observer, Arc::clone(&chitchat), config.interval).await;
         tokio::spawn(watcher.run());
         let membership = Self {
             handle: Arc::new(handle),
@@ -124,9 +124,9 @@ impl Membership {
         if seeds.is_empty() {
             return;
         }
-        let (sender, found) = watch::channel(discovery::Found::new());
+        let (sender, found) = watch::channel(discovery::SeedAddresses::new());
         for seed in seeds {
-            let finder = discovery::Finder {
+            let finder = discovery::SeedResolver {
                 seed,
                 resolver: Arc::clone(&resolver),
                 over_ipv6: listen.is_ipv6(),
@@ -138,7 +138,8 @@ impl Membership {
         let listen = SocketAddr::new(listen.ip(), self.address.port());
         let myself = BTreeSet::from([self.address, listen]);
         let (handle, name) = (Arc::clone(&self.handle), self.name.clone());
-        let asking = discovery::ask(handle, name, myself, self.peers(), found, self.interval);
+        let asking =
+            discovery::contact_seeds(handle, name, myself, self.peers(), found, self.interval);
         tokio::spawn(asking);
     }
 
@@ -172,26 +173,26 @@ impl Membership {
             }
         }
         if urgent {
-            self.tell_at_once();
+            self.gossip_now();
         }
     }
 
     /// Gossips with a few peers immediately.
-    fn tell_at_once(&self) {
+    fn gossip_now(&self) {
         let peers = Arc::clone(&self.peers.borrow());
         let others = peers.values().filter(|peer| peer.name != self.name && !peer.gone());
         let others: Vec<SocketAddr> = others.map(|peer| peer.gossip).collect();
-        let Some(first) = others.len().checked_sub(1).map(|last| self.anywhere(last)) else {
+        let Some(first) = others.len().checked_sub(1).map(|last| self.rotating_index(last)) else {
             return;
         };
-        for address in others.iter().cycle().skip(first).take(others.len().min(TOLD_AT_ONCE)) {
+        for address in others.iter().cycle().skip(first).take(others.len().min(URGENT_FANOUT)) {
             // If chitchat has ended, `failed` reports it.
             let _ = self.handle.gossip(*address);
         }
     }
 
     /// Returns an index up to `last` that changes over time.
-    fn anywhere(&self, last: usize) -> usize {
+    fn rotating_index(&self, last: usize) -> usize {
         let sent = self.counting.read().packets_sent;
         usize::try_from(sent).unwrap_or_default() % (last + 1)
     }
@@ -236,7 +237,7 @@ impl Membership {
     pub async fn leave(&self) {
         self.chitchat.lock().await.self_node_state().set(keys::LEFT, "1");
         for _ in 0..2 {
-            self.tell_at_once();
+            self.gossip_now();
             tokio::time::sleep(self.interval).await;
         }
         self.thread.stop();
@@ -281,7 +282,7 @@ fn chitchat_config(config: &GossipConfig, address: SocketAddr) -> ChitchatConfig
 }
 
 /// Publishes the peers from chitchat's state.
-struct Watcher {
+struct PeerWatcher {
     observer: Observer,
     chitchat: Arc<Mutex<Chitchat>>,
     interval: Duration,
@@ -291,7 +292,7 @@ struct Watcher {
     superseded: watch::Sender<bool>,
 }
 
-impl Watcher {
+impl PeerWatcher {
     async fn new(
         mut observer: Observer,
         chitchat: Arc<Mutex<Chitchat>>,
@@ -302,7 +303,7 @@ impl Watcher {
             let chitchat = chitchat.lock().await;
             let notify = Arc::clone(&news);
             let listener = chitchat.subscribe_event("", move |_| notify.notify_one());
-            (look(&chitchat, &observer), listener)
+            (read_state(&chitchat, &observer), listener)
         };
         let first = Arc::new(observer.observe(Instant::now(), sights));
         let (peers, peers_watch) = watch::channel(first);
@@ -315,10 +316,11 @@ impl Watcher {
     async fn run(mut self) {
         let mut published = Instant::now();
         loop {
-            tokio::time::sleep(self.interval / LOOKS_AT_NEWS).await;
+            tokio::time::sleep(self.interval / MAX_READS_PER_INTERVAL).await;
             // Wait for a change or for the next regular read.
-            let _ = tokio::time::timeout(self.interval / LOOKS, self.news.notified()).await;
-            let sights = look(&*self.chitchat.lock().await, &self.observer);
+            let _ = tokio::time::timeout(self.interval / READS_PER_INTERVAL, self.news.notified())
+                .await;
+            let sights = read_state(&*self.chitchat.lock().await, &self.observer);
             let peers = self.observer.observe(Instant::now(), sights);
             let is_news = !differ_in_age_only(&self.peers.borrow(), &peers);
             if is_news || published.elapsed() >= self.interval {
@@ -364,14 +366,14 @@ fn differ_in_age_only(before: &BTreeMap<NodeName, Peer>, now: &BTreeMap<NodeName
     before.len() == now.len() && before.values().zip(now.values()).all(same)
 }
 
-fn look(chitchat: &Chitchat, observer: &Observer) -> Vec<Sight> {
+fn read_state(chitchat: &Chitchat, observer: &Observer) -> Vec<NodeSample> {
     let live: HashSet<&ChitchatId> = chitchat.live_nodes().collect();
     let states = chitchat.node_states().iter();
     let sights = states.map(|(id, state)| {
         let known = observer.version(id);
         let values = state.key_values_including_deleted();
         let news = values.filter(|(_, value)| value.version > known && !value.is_deleted());
-        Sight {
+        NodeSample {
             id: id.clone(),
             heartbeat: state.heartbeat().into(),
             version: state.max_version(),

@@ -32,4 +32,7 @@ pub use facts::Facts;
 pub use group::{GroupFacts, KnownVoters};
 pub use membership::Membership;
 pub use observe::{Liveness, Peer};
-pub use restores::Restoring;
+pub use restores::RestoreProgress;
+
+#[doc(hidden)]
+pub use crate::compat::gossip::*;

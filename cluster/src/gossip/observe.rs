@@ -12,7 +12,7 @@ use std::time::Duration;
 use chitchat::ChitchatId;
 use tokio::time::Instant;
 
-use super::counters::Counting;
+use super::counters::AtomicCounters;
 use super::facts::Facts;
 use super::keys;
 use crate::name::NodeName;
@@ -59,7 +59,7 @@ impl Peer {
 
 /// chitchat's state of one start of a node.
 #[derive(Clone, Debug)]
-pub struct Sight {
+pub struct NodeSample {
     pub id: ChitchatId,
     pub heartbeat: u64,
     /// The highest version among the node's values.
@@ -77,21 +77,21 @@ pub struct Observer {
     me: ChitchatId,
     heartbeat_timeout: Duration,
     phi_threshold: f64,
-    counting: Arc<Counting>,
-    clock: Listening,
+    counting: Arc<AtomicCounters>,
+    clock: RunningClock,
     /// No node is suspected before its heartbeat is this old.
     unsuspected: Duration,
     /// Number of observations so far.
     look: u64,
-    known: HashMap<ChitchatId, Known>,
+    known: HashMap<ChitchatId, TrackedNode>,
     superseded: Option<ChitchatId>,
 }
 
-struct Known {
+struct TrackedNode {
     /// `None` if the name is invalid.
     name: Option<NodeName>,
     heartbeat: u64,
-    /// Measured by the [`Listening`] clock.
+    /// Measured by the [`RunningClock`] clock.
     grew_at: Duration,
     has_grown: bool,
     version: u64,
@@ -110,7 +110,7 @@ impl Observer {
         interval: Duration,
         heartbeat_timeout: Duration,
         phi_threshold: f64,
-        counting: Arc<Counting>,
+        counting: Arc<AtomicCounters>,
     ) -> Self {
         let longest = (4 * interval).max(Duration::from_secs(1)).min(heartbeat_timeout / 2);
         Self {
@@ -118,7 +118,7 @@ impl Observer {
             heartbeat_timeout,
             phi_threshold,
             counting,
-            clock: Listening { last: None, heard: Duration::ZERO, longest },
+            clock: RunningClock { last: None, heard: Duration::ZERO, longest },
             unsuspected: (4 * interval).min(heartbeat_timeout / 2),
             look: 0,
             known: HashMap::new(),
@@ -137,14 +137,14 @@ impl Observer {
     }
 
     /// Merges chitchat's current state, and returns all nodes.
-    pub fn observe(&mut self, now: Instant, sights: Vec<Sight>) -> BTreeMap<NodeName, Peer> {
+    pub fn observe(&mut self, now: Instant, sights: Vec<NodeSample>) -> BTreeMap<NodeName, Peer> {
         let now = self.clock.advance(now);
         self.look += 1;
         let mut known = std::mem::take(&mut self.known);
         let mut peers: BTreeMap<NodeName, (Rank, Peer)> = BTreeMap::new();
         for sight in &sights {
             if !known.contains_key(&sight.id) {
-                known.insert(sight.id.clone(), Known::new(sight, now, &self.counting));
+                known.insert(sight.id.clone(), TrackedNode::new(sight, now, &self.counting));
             }
             let Some(known) = known.get_mut(&sight.id) else { continue };
             known.seen = self.look;
@@ -160,7 +160,7 @@ impl Observer {
         peers.into_iter().map(|(name, (_, peer))| (name, peer)).collect()
     }
 
-    fn peer(&mut self, sight: &Sight, known: &Known, now: Duration) -> Option<Peer> {
+    fn peer(&mut self, sight: &NodeSample, known: &TrackedNode, now: Duration) -> Option<Peer> {
         let is_me = sight.id == self.me;
         let heartbeat_age = if is_me { Duration::ZERO } else { now - known.grew_at };
         let liveness = match () {
@@ -197,8 +197,8 @@ impl Observer {
     }
 }
 
-impl Known {
-    fn new(sight: &Sight, now: Duration, counting: &Counting) -> Self {
+impl TrackedNode {
+    fn new(sight: &NodeSample, now: Duration, counting: &AtomicCounters) -> Self {
         let name = sight.id.node_id.parse();
         let name = name.inspect_err(|error| counting.hostile_value(&sight.id.node_id, error)).ok();
         Self {
@@ -214,7 +214,7 @@ impl Known {
         }
     }
 
-    fn take(&mut self, sight: &Sight, now: Duration, counting: &Counting) {
+    fn take(&mut self, sight: &NodeSample, now: Duration, counting: &AtomicCounters) {
         if sight.heartbeat > self.heartbeat {
             // The first value is only the starting point; the node may have died long ago.
             self.has_grown |= self.heartbeat > 0;
@@ -252,14 +252,14 @@ impl Rank {
 }
 
 /// A clock that stops while this process does not run.
-struct Listening {
+struct RunningClock {
     last: Option<Instant>,
     heard: Duration,
     /// Maximum time that one call of `advance` adds.
     longest: Duration,
 }
 
-impl Listening {
+impl RunningClock {
     fn advance(&mut self, now: Instant) -> Duration {
         let step = self.last.map_or(Duration::ZERO, |last| now.saturating_duration_since(last));
         self.last = Some(now);
@@ -280,9 +280,9 @@ mod tests {
         ChitchatId::new(name, generation, ([127, 0, 0, 1], 7946).into())
     }
 
-    fn sight(name: &str, generation: u64, heartbeat: u64) -> Sight {
+    fn sample(name: &str, generation: u64, heartbeat: u64) -> NodeSample {
         let news = [(keys::HTTP, "x:1"), (keys::GRPC, "x:2")];
-        Sight {
+        NodeSample {
             id: id(name, generation),
             heartbeat,
             version: 2,
@@ -292,28 +292,28 @@ mod tests {
         }
     }
 
-    struct World {
+    struct Harness {
         observer: Observer,
-        counting: Arc<Counting>,
+        counting: Arc<AtomicCounters>,
         now: Instant,
     }
 
-    impl World {
+    impl Harness {
         fn new(me: &str, generation: u64) -> Self {
-            let counting = Arc::new(Counting::default());
+            let counting = Arc::new(AtomicCounters::default());
             let me = id(me, generation);
             let observer = Observer::new(me, INTERVAL, TIMEOUT, 8.0, Arc::clone(&counting));
             Self { observer, counting, now: Instant::now() }
         }
 
         /// Observes these states one interval later.
-        fn tick(&mut self, sights: &[Sight]) -> BTreeMap<NodeName, Peer> {
+        fn tick(&mut self, sights: &[NodeSample]) -> BTreeMap<NodeName, Peer> {
             self.now += INTERVAL;
             self.observer.observe(self.now, sights.to_vec())
         }
 
         /// Observes the same states for some seconds, and returns the last result.
-        fn seconds(&mut self, seconds: u32, sights: &[Sight]) -> BTreeMap<NodeName, Peer> {
+        fn seconds(&mut self, seconds: u32, sights: &[NodeSample]) -> BTreeMap<NodeName, Peer> {
             (0..seconds * 2).map(|_| self.tick(sights)).last().unwrap()
         }
     }
@@ -324,108 +324,118 @@ mod tests {
 
     #[test]
     fn a_peer_lives_while_its_heartbeat_grows() {
-        let mut world = World::new("me", 1);
-        let me = peer(&world.tick(&[sight("me", 1, 1)]), "me");
+        let mut world = Harness::new("me", 1);
+        let me = peer(&world.tick(&[sample("me", 1, 1)]), "me");
         assert!(me.alive() && !me.suspected && me.phi.is_none());
         let of = |peers| {
             let peer = peer(&peers, "a");
             (peer.liveness, peer.heartbeat_age.as_millis(), peer.suspected)
         };
-        assert_eq!(of(world.tick(&[sight("a", 1, 5)])), (Liveness::HeardOf, 0, true));
-        assert_eq!(of(world.tick(&[sight("a", 1, 5)])), (Liveness::HeardOf, 500, true));
-        assert_eq!(of(world.tick(&[sight("a", 1, 6)])), (Liveness::Alive, 0, false));
-        assert_eq!(of(world.seconds(4, &[sight("a", 1, 6)])), (Liveness::Alive, 4_000, false));
+        assert_eq!(of(world.tick(&[sample("a", 1, 5)])), (Liveness::HeardOf, 0, true));
+        assert_eq!(of(world.tick(&[sample("a", 1, 5)])), (Liveness::HeardOf, 500, true));
+        assert_eq!(of(world.tick(&[sample("a", 1, 6)])), (Liveness::Alive, 0, false));
+        assert_eq!(of(world.seconds(4, &[sample("a", 1, 6)])), (Liveness::Alive, 4_000, false));
         // The heartbeat is unusually late (phi reaches 8.0 at 4 s here), but the node is not dead.
-        assert_eq!(of(world.tick(&[sight("a", 1, 6)])), (Liveness::Alive, 4_500, true));
-        assert_eq!(of(world.tick(&[sight("a", 1, 7)])), (Liveness::Alive, 0, false));
-        assert_eq!(of(world.seconds(10, &[sight("a", 1, 7)])).0, Liveness::Alive);
-        assert_eq!(of(world.tick(&[sight("a", 1, 7)])), (Liveness::Dead, 10_500, true));
+        assert_eq!(of(world.tick(&[sample("a", 1, 6)])), (Liveness::Alive, 4_500, true));
+        assert_eq!(of(world.tick(&[sample("a", 1, 7)])), (Liveness::Alive, 0, false));
+        assert_eq!(of(world.seconds(10, &[sample("a", 1, 7)])).0, Liveness::Alive);
+        assert_eq!(of(world.tick(&[sample("a", 1, 7)])), (Liveness::Dead, 10_500, true));
         // A heartbeat that decreases is no sign of life.
-        assert_eq!(of(world.tick(&[sight("a", 1, 3)])).0, Liveness::Dead);
-        assert_eq!(of(world.tick(&[sight("a", 1, 8)])).0, Liveness::Alive);
+        assert_eq!(of(world.tick(&[sample("a", 1, 3)])).0, Liveness::Dead);
+        assert_eq!(of(world.tick(&[sample("a", 1, 8)])).0, Liveness::Alive);
     }
 
     #[test]
-    fn who_was_dead_before_is_never_alive() {
-        let mut world = World::new("me", 1);
+    fn a_peer_whose_heartbeat_never_grows_is_never_alive() {
+        let mut world = Harness::new("me", 1);
         for _ in 0..20 {
-            assert_eq!(peer(&world.tick(&[sight("a", 1, 5)]), "a").liveness, Liveness::HeardOf);
+            assert_eq!(peer(&world.tick(&[sample("a", 1, 5)]), "a").liveness, Liveness::HeardOf);
         }
-        assert_eq!(peer(&world.seconds(1, &[sight("a", 1, 5)]), "a").liveness, Liveness::Dead);
+        assert_eq!(peer(&world.seconds(1, &[sample("a", 1, 5)]), "a").liveness, Liveness::Dead);
     }
 
     #[test]
-    fn nobody_dies_while_this_process_does_not_run() {
-        let mut world = World::new("me", 1);
-        world.tick(&[sight("a", 1, 5)]);
-        world.tick(&[sight("a", 1, 6)]);
+    fn heartbeats_do_not_age_while_this_process_is_paused() {
+        let mut world = Harness::new("me", 1);
+        world.tick(&[sample("a", 1, 5)]);
+        world.tick(&[sample("a", 1, 6)]);
         world.now += Duration::from_secs(3_600);
-        let a = peer(&world.tick(&[sight("a", 1, 6)]), "a");
+        let a = peer(&world.tick(&[sample("a", 1, 6)]), "a");
         assert_eq!(a.liveness, Liveness::Alive);
         assert!(a.heartbeat_age <= 4 * INTERVAL, "{a:?}");
-        assert_eq!(peer(&world.seconds(9, &[sight("a", 1, 6)]), "a").liveness, Liveness::Dead);
+        assert_eq!(peer(&world.seconds(9, &[sample("a", 1, 6)]), "a").liveness, Liveness::Dead);
     }
 
     #[test]
     fn a_later_start_takes_the_place_of_an_earlier_one() {
-        let mut world = World::new("me", 1);
+        let mut world = Harness::new("me", 1);
         let generation = |peers| peer(&peers, "a").generation;
-        world.tick(&[sight("a", 5, 1)]);
-        assert_eq!(generation(world.tick(&[sight("a", 5, 2)])), 5);
-        assert_eq!(generation(world.tick(&[sight("a", 5, 3), sight("a", 6, 1)])), 6);
+        world.tick(&[sample("a", 5, 1)]);
+        assert_eq!(generation(world.tick(&[sample("a", 5, 2)])), 5);
+        assert_eq!(generation(world.tick(&[sample("a", 5, 3), sample("a", 6, 1)])), 6);
         // An earlier start that still runs does not replace a later one that is alive.
-        assert_eq!(generation(world.tick(&[sight("a", 5, 4), sight("a", 6, 2)])), 6);
+        assert_eq!(generation(world.tick(&[sample("a", 5, 4), sample("a", 6, 2)])), 6);
         // The later start is dead, so the earlier one counts: the node's clock was set back.
         for beat in 5..30 {
-            world.tick(&[sight("a", 5, beat), sight("a", 6, 2)]);
+            world.tick(&[sample("a", 5, beat), sample("a", 6, 2)]);
         }
-        assert_eq!(generation(world.tick(&[sight("a", 5, 40), sight("a", 6, 2)])), 5);
-        assert_eq!(generation(world.tick(&[sight("a", 6, 2)])), 6);
+        assert_eq!(generation(world.tick(&[sample("a", 5, 40), sample("a", 6, 2)])), 5);
+        assert_eq!(generation(world.tick(&[sample("a", 6, 2)])), 6);
         assert!(world.tick(&[]).is_empty());
     }
 
     #[test]
-    fn the_earlier_of_two_with_one_name_learns_it() {
-        let mut world = World::new("me", 5);
-        world.tick(&[sight("me", 5, 1), sight("me", 4, 1), sight("me", 6, 1), sight("a", 9, 1)]);
-        world.tick(&[sight("me", 5, 2), sight("me", 4, 2), sight("me", 6, 1), sight("a", 9, 2)]);
+    fn the_earlier_of_two_nodes_with_one_name_is_superseded() {
+        let mut world = Harness::new("me", 5);
+        world.tick(&[
+            sample("me", 5, 1),
+            sample("me", 4, 1),
+            sample("me", 6, 1),
+            sample("a", 9, 1),
+        ]);
+        world.tick(&[
+            sample("me", 5, 2),
+            sample("me", 4, 2),
+            sample("me", 6, 1),
+            sample("a", 9, 2),
+        ]);
         assert_eq!(world.observer.superseded(), None, "one that was only heard of may be dead");
-        world.tick(&[sight("me", 5, 3), sight("me", 6, 2)]);
+        world.tick(&[sample("me", 5, 3), sample("me", 6, 2)]);
         assert_eq!(world.observer.superseded(), Some(&id("me", 6)));
-        world.seconds(60, &[sight("me", 5, 4)]);
+        world.seconds(60, &[sample("me", 5, 4)]);
         assert!(world.observer.superseded().is_some(), "it never turns back");
     }
 
     #[test]
-    fn who_says_that_it_goes_is_gone() {
-        let mut world = World::new("me", 1);
-        world.tick(&[sight("a", 1, 1)]);
-        world.tick(&[sight("a", 1, 2)]);
-        let mut last = sight("a", 1, 3);
+    fn a_peer_that_announces_its_departure_has_left() {
+        let mut world = Harness::new("me", 1);
+        world.tick(&[sample("a", 1, 1)]);
+        world.tick(&[sample("a", 1, 2)]);
+        let mut last = sample("a", 1, 3);
         last.news = vec![(keys::LEFT.to_owned(), "1".to_owned())];
         last.version = 3;
         assert_eq!(peer(&world.tick(&[last]), "a").liveness, Liveness::Left);
         // Heartbeats may arrive after the announcement.
-        let later = Sight { news: Vec::new(), ..sight("a", 1, 9) };
+        let later = NodeSample { news: Vec::new(), ..sample("a", 1, 9) };
         let a = peer(&world.tick(&[later]), "a");
         assert!(a.liveness == Liveness::Left && a.gone() && !a.alive() && a.suspected);
     }
 
     #[test]
-    fn what_is_hostile_is_counted_and_changes_nothing() {
-        let mut world = World::new("me", 1);
-        let mut hostile = sight("a", 1, 2);
+    fn invalid_values_are_counted_and_ignored() {
+        let mut world = Harness::new("me", 1);
+        let mut hostile = sample("a", 1, 2);
         hostile.news.push((keys::DISK_TOTAL.to_owned(), "100".to_owned()));
         hostile.news.push((keys::DISK_FREE.to_owned(), "101".to_owned()));
         hostile.news.push((keys::CAPACITY.to_owned(), "-1".to_owned()));
         hostile.news.push((keys::HTTP.to_owned(), "\u{1b}[2J".to_owned()));
-        let peers = world.tick(&[hostile, sight("../a", 1, 2)]);
+        let peers = world.tick(&[hostile, sample("../a", 1, 2)]);
         assert_eq!(peers.len(), 1);
         let facts = &peer(&peers, "a").facts;
         assert_eq!((facts.http.as_str(), facts.capacity, facts.disk_free), ("x:1", 0, 100));
         assert_eq!(world.counting.read().hostile_values, 3);
         // A node is not shown before its addresses are known.
-        let unknown = Sight { news: Vec::new(), version: 0, ..sight("b", 1, 1) };
+        let unknown = NodeSample { news: Vec::new(), version: 0, ..sample("b", 1, 1) };
         assert!(world.tick(&[unknown]).is_empty());
     }
 }

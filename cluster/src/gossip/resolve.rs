@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn names_are_asked_of_name_servers() {
+    async fn names_are_resolved_through_dns() {
         let resolver = name_server().await;
         assert_eq!(found(&resolver, "a.test:5").await, ["10.0.0.1:5", "10.0.0.2:5", "[::1]:5"]);
         assert_eq!(found(&resolver, "b.test").await, ["10.0.1.1:99"]);

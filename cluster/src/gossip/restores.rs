@@ -6,20 +6,20 @@ use std::collections::BTreeMap;
 use crate::name::ShardId;
 
 /// Maximum number of shards that are gossiped at once. Others follow as these are finished.
-pub const MAX_TOLD: usize = 8;
+pub const MAX_GOSSIPED: usize = 8;
 /// Size limit of the text: for each shard, a number of 10 digits, three of 20, and separators.
-const MAX_BYTES: usize = MAX_TOLD * 74;
+const MAX_BYTES: usize = MAX_GOSSIPED * 74;
 
 /// The progress of a shard that is being restored or copied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Restoring {
+pub struct RestoreProgress {
     pub done: u64,
     /// Total bytes; 0 while unknown.
     pub total: u64,
     pub elapsed_ms: u64,
 }
 
-impl Restoring {
+impl RestoreProgress {
     /// Estimates the remaining milliseconds from the speed so far; `None` before the first byte.
     pub fn remaining_ms(&self) -> Option<u64> {
         let left = u128::from(self.total.saturating_sub(self.done)) * u128::from(self.elapsed_ms);
@@ -27,16 +27,16 @@ impl Restoring {
     }
 }
 
-/// Formats the first [`MAX_TOLD`] of them.
-pub(super) fn write(restores: &BTreeMap<ShardId, Restoring>) -> String {
-    let one = |(shard, restoring): (&ShardId, &Restoring)| {
+/// Formats the first [`MAX_GOSSIPED`] of them.
+pub(super) fn write(restores: &BTreeMap<ShardId, RestoreProgress>) -> String {
+    let one = |(shard, restoring): (&ShardId, &RestoreProgress)| {
         format!("{}:{}:{}:{}", shard.0, restoring.done, restoring.total, restoring.elapsed_ms)
     };
-    restores.iter().take(MAX_TOLD).map(one).collect::<Vec<_>>().join(",")
+    restores.iter().take(MAX_GOSSIPED).map(one).collect::<Vec<_>>().join(",")
 }
 
 /// Parses the output of [`write`]; `None` for anything else.
-pub(super) fn read(text: &str) -> Option<BTreeMap<ShardId, Restoring>> {
+pub(super) fn read(text: &str) -> Option<BTreeMap<ShardId, RestoreProgress>> {
     if text.is_empty() {
         return Some(BTreeMap::new());
     }
@@ -48,12 +48,12 @@ pub(super) fn read(text: &str) -> Option<BTreeMap<ShardId, Restoring>> {
         let mut fields = one.split(':').map(|field| super::facts::number(field, u64::MAX));
         let mut next = || fields.next().flatten();
         let shard = u32::try_from(next()?).ok().map(ShardId)?;
-        let restoring = Restoring { done: next()?, total: next()?, elapsed_ms: next()? };
+        let restoring = RestoreProgress { done: next()?, total: next()?, elapsed_ms: next()? };
         if fields.next().is_some() || restores.insert(shard, restoring).is_some() {
             return None;
         }
     }
-    (restores.len() <= MAX_TOLD).then_some(restores)
+    (restores.len() <= MAX_GOSSIPED).then_some(restores)
 }
 
 #[cfg(test)]
@@ -62,16 +62,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_and_nothing_else() {
-        let restoring = |done| Restoring { done, total: u64::MAX, elapsed_ms: u64::MAX };
-        let mut restores: BTreeMap<ShardId, Restoring> =
+    fn values_round_trip_and_other_text_is_refused() {
+        let restoring = |done| RestoreProgress { done, total: u64::MAX, elapsed_ms: u64::MAX };
+        let mut restores: BTreeMap<ShardId, RestoreProgress> =
             (0..8).map(|shard| (ShardId(u32::MAX - shard), restoring(u64::MAX))).collect();
         let text = write(&restores);
         assert!(text.len() <= MAX_BYTES, "{}", text.len());
         assert_eq!(read(&text).unwrap(), restores);
         // Further shards are left out.
         restores.insert(ShardId(u32::MAX - 9), restoring(3));
-        assert_eq!(read(&write(&restores)).unwrap().len(), MAX_TOLD);
+        assert_eq!(read(&write(&restores)).unwrap().len(), MAX_GOSSIPED);
         assert_eq!(read("").unwrap(), BTreeMap::new());
         let many = (0..9).map(|shard| format!("{shard}:1:1:1")).collect::<Vec<_>>().join(",");
         for bad in [
@@ -93,9 +93,9 @@ mod tests {
     }
 
     #[test]
-    fn the_time_that_is_left_is_by_the_speed_so_far() {
+    fn the_remaining_time_follows_from_the_speed_so_far() {
         let remaining =
-            |done, total, elapsed_ms| Restoring { done, total, elapsed_ms }.remaining_ms();
+            |done, total, elapsed_ms| RestoreProgress { done, total, elapsed_ms }.remaining_ms();
         assert_eq!(remaining(25, 100, 1_000), Some(3_000));
         assert_eq!(remaining(0, 100, 1_000), None);
         assert_eq!(remaining(100, 100, 1_000), Some(0));

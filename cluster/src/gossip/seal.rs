@@ -36,7 +36,7 @@ const TAG: usize = 16;
 /// The largest UDP payload over IPv4.
 const DATAGRAM: usize = 65_507;
 /// Maximum bytes of a message in one packet.
-const ROOM: usize = DATAGRAM - HEADER - TAG;
+const MAX_PAYLOAD: usize = DATAGRAM - HEADER - TAG;
 /// Minimum length of a cluster key, which is the length of the derived key.
 pub const MIN_KEY_BYTES: usize = 32;
 /// Maximum difference between a packet's timestamp and this node's clock, in milliseconds.
@@ -152,12 +152,12 @@ pub enum Rejection {
     Version,
     #[error("it is sealed with another cluster key")]
     Key,
-    #[error("it is of another cluster")]
+    #[error("it belongs to another cluster")]
     Cluster,
     /// The packet was changed, or made without the key.
     #[error("it is forged or was changed on its way")]
     Forged,
-    #[error("it came before")]
+    #[error("it was replayed")]
     Replayed,
     /// The packet is old, or one of the clocks is wrong.
     #[error("its clock is more than two minutes off")]
@@ -196,17 +196,17 @@ impl Sealer {
     /// Seals a message in one packet, or in two if it is large.
     pub fn seal(&mut self, message: &[u8], now_ms: u64) -> Result<Vec<Vec<u8>>, SealError> {
         match message.len() {
-            0..=ROOM => Ok(vec![self.packet(message, Part::Whole, now_ms)?]),
-            length if length <= 2 * ROOM => {
+            0..=MAX_PAYLOAD => Ok(vec![self.packet(message, Fragment::Whole, now_ms)?]),
+            length if length <= 2 * MAX_PAYLOAD => {
                 let (first, last) = message.split_at(length / 2);
-                let first = self.packet(first, Part::First, now_ms)?;
-                Ok(vec![first, self.packet(last, Part::Last, now_ms)?])
+                let first = self.packet(first, Fragment::First, now_ms)?;
+                Ok(vec![first, self.packet(last, Fragment::Last, now_ms)?])
             }
             length => Err(SealError::TooLarge(length)),
         }
     }
 
-    fn packet(&mut self, text: &[u8], part: Part, now_ms: u64) -> Result<Vec<u8>, SealError> {
+    fn packet(&mut self, text: &[u8], part: Fragment, now_ms: u64) -> Result<Vec<u8>, SealError> {
         self.counter = self.counter.checked_add(1).ok_or(SealError::Exhausted)?;
         let mut packet = Vec::with_capacity(HEADER + text.len() + TAG);
         packet.push(VERSION);
@@ -270,7 +270,7 @@ impl Opener {
         if header.version != VERSION {
             return Err(Rejection::Version);
         }
-        let part = Part::of(header.part).ok_or(Rejection::Malformed)?;
+        let part = Fragment::of(header.part).ok_or(Rejection::Malformed)?;
         if header.cluster != self.cluster {
             return Err(Rejection::Cluster);
         }
@@ -298,8 +298,8 @@ impl Opener {
             self.remember(place, key);
         }
         let session = self.sessions.get_mut(&place).ok_or(Rejection::Forged)?;
-        session.come(header.counter)?;
-        Ok(session.put_together(header.counter, part, text))
+        session.record_packet(header.counter)?;
+        Ok(session.reassemble(header.counter, part, text))
     }
 
     fn remember(&mut self, place: (KeyId, SessionId), key: LessSafeKey) {
@@ -315,7 +315,7 @@ impl Opener {
 
 impl Session {
     /// Records a packet, and refuses one that is not new.
-    fn come(&mut self, counter: u64) -> Result<(), Rejection> {
+    fn record_packet(&mut self, counter: u64) -> Result<(), Rejection> {
         if counter > self.highest {
             let ahead = counter - self.highest;
             self.window = if ahead < WINDOW { self.window << ahead } else { 0 };
@@ -331,15 +331,15 @@ impl Session {
         Ok(())
     }
 
-    fn put_together(&mut self, counter: u64, part: Part, text: Vec<u8>) -> Option<Vec<u8>> {
+    fn reassemble(&mut self, counter: u64, part: Fragment, text: Vec<u8>) -> Option<Vec<u8>> {
         match part {
-            Part::Whole => Some(text),
-            Part::First => {
+            Fragment::Whole => Some(text),
+            Fragment::First => {
                 self.half = Some((counter, text));
                 None
             }
             // If a half is lost or the halves arrive in the wrong order, the message is lost. Gossip tolerates that.
-            Part::Last => {
+            Fragment::Last => {
                 let (_, mut first) = self.half.take_if(|(first, _)| *first + 1 == counter)?;
                 first.extend_from_slice(&text);
                 Some(first)
@@ -349,13 +349,13 @@ impl Session {
 }
 
 #[derive(Clone, Copy)]
-enum Part {
+enum Fragment {
     Whole = 0,
     First = 1,
     Last = 2,
 }
 
-impl Part {
+impl Fragment {
     fn of(byte: u8) -> Option<Self> {
         match byte {
             0 => Some(Self::Whole),
@@ -434,20 +434,20 @@ mod tests {
     }
 
     #[test]
-    fn messages_of_any_size_come_through() {
+    fn messages_of_any_size_round_trip() {
         let (mut sealer, mut opener) = pair();
-        for length in [0, 1, ROOM, ROOM + 1, DATAGRAM, 2 * ROOM] {
+        for length in [0, 1, MAX_PAYLOAD, MAX_PAYLOAD + 1, DATAGRAM, 2 * MAX_PAYLOAD] {
             let message: Vec<u8> = (0..length).map(|place| place as u8).collect();
             let packets = sealer.seal(&message, NOW).unwrap();
             assert!(packets.iter().all(|packet| packet.len() <= DATAGRAM));
             let opened = packets.iter().map(|packet| opener.open(packet, NOW).unwrap());
             assert_eq!(opened.last().unwrap(), Some(message), "{length}");
         }
-        assert!(sealer.seal(&vec![0; 2 * ROOM + 1], NOW).is_err());
+        assert!(sealer.seal(&vec![0; 2 * MAX_PAYLOAD + 1], NOW).is_err());
     }
 
     #[test]
-    fn nothing_can_be_changed() {
+    fn any_modification_is_refused() {
         let (mut sealer, mut opener) = pair();
         let packet = one(&mut sealer, b"node-1 is alive");
         assert!(!packet.windows(4).any(|part| part == b"node"));
@@ -463,7 +463,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_are_told_apart() {
+    fn foreign_packets_are_refused_with_their_reason() {
         let (mut sealer, _) = pair();
         let packet = one(&mut sealer, b"x");
         let open = |mut opener: Opener| opener.open(&packet, NOW);
@@ -481,7 +481,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_before_does_not_come_again() {
+    fn replayed_packets_are_refused() {
         let (mut sealer, mut opener) = pair();
         let packets: Vec<Vec<u8>> =
             (0..300u32).map(|n| one(&mut sealer, &n.to_be_bytes())).collect();
@@ -500,9 +500,9 @@ mod tests {
     }
 
     #[test]
-    fn a_half_alone_is_no_message() {
+    fn a_single_fragment_yields_no_message() {
         let (mut sealer, mut opener) = pair();
-        let large = vec![7; ROOM + 1];
+        let large = vec![7; MAX_PAYLOAD + 1];
         let [first, _]: [Vec<u8>; 2] = sealer.seal(&large, NOW).unwrap().try_into().unwrap();
         let [_, other_last]: [Vec<u8>; 2] = sealer.seal(&large, NOW).unwrap().try_into().unwrap();
         assert_eq!(opener.open(&first, NOW), Ok(None));

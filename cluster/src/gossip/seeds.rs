@@ -16,7 +16,7 @@ const MAX_ADDRESSES: usize = 4_096;
 /// Maximum number of targets of a DNS service that are resolved.
 const MAX_TARGETS: usize = 64;
 /// Time after which no further targets of a DNS service are resolved.
-const ENOUGH: Duration = Duration::from_secs(10);
+const SERVICE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Seed {
@@ -29,7 +29,7 @@ pub enum Seed {
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error(
-    "`{0}` says nobody to join the cluster by; use `host:port`, `[address]:port`, a DNS name, or a \
+    "`{0}` is not a valid address in `cluster.join`; use `host:port`, `[address]:port`, a DNS name, or a \
      DNS service such as `_gossip._udp.example.org`"
 )]
 pub struct BadSeed(String);
@@ -116,7 +116,7 @@ async fn service(resolver: &dyn Resolve, name: &str) -> Result<BTreeSet<SocketAd
             Ok(found) => addresses.extend(found),
             Err(error) => failed = Some(error),
         }
-        if started.elapsed() > ENOUGH {
+        if started.elapsed() > SERVICE_TIMEOUT {
             break;
         }
     }

@@ -77,7 +77,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    fn there_and_back(sizes: &BTreeMap<ShardId, u64>) -> BTreeMap<ShardId, u64> {
+    fn round_trip(sizes: &BTreeMap<ShardId, u64>) -> BTreeMap<ShardId, u64> {
         write(sizes).iter().flat_map(|(block, text)| read(*block, text).unwrap()).collect()
     }
 
@@ -86,16 +86,16 @@ mod tests {
         let numbers = [0, 1, 2, 3, 1_000, 1 << 20, 123_456_789_012, 1 << 60];
         let shards = [0, 1, 255, 256, 4_095, 65_535, 300, 301];
         let sizes: BTreeMap<_, _> = shards.into_iter().map(ShardId).zip(numbers).collect();
-        let back = there_and_back(&sizes);
+        let back = round_trip(&sizes);
         assert_eq!(back.keys().collect::<Vec<_>>(), sizes.keys().collect::<Vec<_>>());
         for (shard, bytes) in &sizes {
             let off = (back[shard] as f64 - *bytes as f64).abs();
             assert!(off <= *bytes as f64 * 0.022, "{shard}: {bytes} became {}", back[shard]);
         }
         // Values that were rounded once do not change again.
-        assert_eq!(there_and_back(&back), back);
+        assert_eq!(round_trip(&back), back);
         let largest = [(ShardId(0), u64::MAX)].into();
-        assert!(there_and_back(&largest)[&ShardId(0)] >= u64::MAX / 100 * 90);
+        assert!(round_trip(&largest)[&ShardId(0)] >= u64::MAX / 100 * 90);
     }
 
     #[test]
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn no_text_that_was_not_written_is_read() {
+    fn invalid_text_is_refused() {
         for bad in ["0", "00000", "0g00", "00w0", "00 0", "0000\u{e4}0", "+100", "0A00"] {
             assert_eq!(read(0, bad), None, "{bad}");
         }

@@ -16,13 +16,13 @@ use tokio::task::AbortHandle;
 use uuid::Uuid;
 
 use super::codec::{Decoder, Encoder};
-use super::counters::Counting;
+use super::counters::AtomicCounters;
 use super::seal::{ClusterKeys, Opener, Rejection, SealError, Sealer};
 
 /// The largest possible datagram.
 const LARGEST: usize = 65_535;
 /// Maximum number of received messages that wait for chitchat.
-const WAITING: usize = 256;
+const MAX_QUEUED: usize = 256;
 /// Delay after an error of the socket.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -64,11 +64,11 @@ impl SealedTransport {
     pub async fn new(
         socket: Arc<UdpSocket>,
         seals: Arc<Seals>,
-        counting: Arc<Counting>,
+        counting: Arc<AtomicCounters>,
     ) -> anyhow::Result<Self> {
         let encoder = Encoder::open().await?;
         let decoder = Decoder::open().await?;
-        let (sender, incoming) = mpsc::channel(WAITING);
+        let (sender, incoming) = mpsc::channel(MAX_QUEUED);
         let reader = Reader {
             socket: Arc::clone(&socket),
             seals: Arc::clone(&seals),
@@ -93,7 +93,7 @@ impl Transport for SealedTransport {
 struct SealedSocket {
     socket: Arc<UdpSocket>,
     seals: Arc<Seals>,
-    counting: Arc<Counting>,
+    counting: Arc<AtomicCounters>,
     encoder: Encoder,
     incoming: mpsc::Receiver<RecvOutcome>,
     reading: AbortHandle,
@@ -152,7 +152,7 @@ impl Socket for SealedSocket {
 struct Reader {
     socket: Arc<UdpSocket>,
     seals: Arc<Seals>,
-    counting: Arc<Counting>,
+    counting: Arc<AtomicCounters>,
     decoder: Decoder,
     sender: mpsc::Sender<RecvOutcome>,
 }
@@ -163,7 +163,7 @@ impl Reader {
         while !self.sender.is_closed() {
             match self.socket.recv_from(&mut buffer).await {
                 Ok((length, from)) => self.take(&buffer[..length], canonical(from)).await,
-                Err(error) if is_passing(&error) => {}
+                Err(error) if is_transient(&error) => {}
                 Err(error) => {
                     tracing::warn!(%error, "the socket for gossip cannot be read");
                     tokio::time::sleep(PAUSE).await;
@@ -196,7 +196,7 @@ impl Reader {
 }
 
 /// Returns whether an error of the socket is temporary, such as after a peer has gone.
-fn is_passing(error: &io::Error) -> bool {
+fn is_transient(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionRefused, ConnectionReset, Interrupted};
     matches!(error.kind(), ConnectionRefused | ConnectionReset | Interrupted)
 }

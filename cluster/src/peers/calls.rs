@@ -35,10 +35,10 @@ impl RaftTransport for Peers {
         let client = client.as_mut().map_err(|error| unreachable(error.to_string()))?;
         let message =
             RaftRequest { kind: kind.to_owned(), target: target.0, payload: payload.into() };
-        match timeout(deadline, client.raft(limited(message, deadline))).await {
+        match timeout(deadline, client.raft(with_deadline(message, deadline))).await {
             Ok(Ok(response)) => Ok(response.into_inner().payload.into()),
             Ok(Err(status)) if is_timeout(&status) => Err(TransportError::Timeout(deadline)),
-            Ok(Err(status)) => Err(unreachable(said(&status))),
+            Ok(Err(status)) => Err(unreachable(describe_status(&status))),
             Err(_) => Err(TransportError::Timeout(deadline)),
         }
     }
@@ -56,8 +56,8 @@ impl PeerApi for Peers {
         let client = self.control(&from.name, &from.address);
         let client = client.map_err(|error: PeersError| failure(error.to_string()))?;
         let mut client = client.max_decoding_message_size(MAX_MAP_BYTES + ENVELOPE);
-        let request = limited(ShardMapRequest { version: newer_than }, deadline);
-        let response = answered(timeout(deadline, client.shard_map(request)).await, deadline);
+        let request = with_deadline(ShardMapRequest { version: newer_than }, deadline);
+        let response = await_response(timeout(deadline, client.shard_map(request)).await, deadline);
         messages::newer_map(&response.map_err(failure)?).map_err(failure)
     }
 
@@ -71,8 +71,8 @@ impl PeerApi for Peers {
         let mut client = self
             .control(&to.name, &to.address)
             .map_err(|error: PeersError| failure(error.to_string()))?;
-        let request = limited(messages::proposal(command).map_err(failure)?, deadline);
-        let response = answered(timeout(deadline, client.propose(request)).await, deadline);
+        let request = with_deadline(messages::proposal(command).map_err(failure)?, deadline);
+        let response = await_response(timeout(deadline, client.propose(request)).await, deadline);
         messages::proposed(response.map_err(failure)?).map_err(failure)
     }
 
@@ -82,19 +82,19 @@ impl PeerApi for Peers {
 }
 
 /// Returns a request that the server also abandons after the deadline.
-fn limited<T>(message: T, deadline: Duration) -> Request<T> {
+fn with_deadline<T>(message: T, deadline: Duration) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(deadline);
     request
 }
 
-fn answered<T>(
+fn await_response<T>(
     answer: Result<Result<Response<T>, Status>, tokio::time::error::Elapsed>,
     deadline: Duration,
 ) -> Result<T, String> {
     match answer {
         Ok(Ok(response)) => Ok(response.into_inner()),
-        Ok(Err(status)) => Err(said(&status)),
+        Ok(Err(status)) => Err(describe_status(&status)),
         Err(_) => Err(format!("no answer in {deadline:?}")),
     }
 }
@@ -104,7 +104,7 @@ fn is_timeout(status: &Status) -> bool {
 }
 
 /// Describes a status and its sources.
-fn said(status: &Status) -> String {
+fn describe_status(status: &Status) -> String {
     let mut text = format!("{:?}: {}", status.code(), status.message());
     let mut source = std::error::Error::source(status);
     while let Some(error) = source {

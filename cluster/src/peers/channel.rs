@@ -32,11 +32,11 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub struct PeerChannel {
     channel: Channel,
-    stamp: Stamp,
+    stamp: CallSigner,
 }
 
 #[derive(Clone)]
-pub(super) struct Stamp {
+pub(super) struct CallSigner {
     pub caller: Arc<Identity>,
     pub to: http::HeaderValue,
 }
@@ -70,7 +70,7 @@ pub(super) fn header(text: &str) -> Result<http::HeaderValue, PeersError> {
 }
 
 impl PeerChannel {
-    pub(super) fn new(channel: Channel, stamp: Stamp) -> Self {
+    pub(super) fn new(channel: Channel, stamp: CallSigner) -> Self {
         Self { channel, stamp }
     }
 }
@@ -81,7 +81,7 @@ impl fmt::Debug for PeerChannel {
     }
 }
 
-impl Stamp {
+impl CallSigner {
     fn apply(&self, request: &mut http::Request<Body>) {
         let Identity { cluster, cluster_header, from, name, prover, clock } = &*self.caller;
         let proof = prover.as_ref().and_then(|prover| {

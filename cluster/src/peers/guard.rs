@@ -31,12 +31,12 @@ pub enum Refusal {
     NoProof,
     #[error("its proof cannot be read")]
     Malformed,
-    #[error("it is proven with another cluster key")]
+    #[error("its proof was made with another cluster key")]
     Key,
     /// The proof was changed, copied from another call, or made without the key.
     #[error("its proof is forged")]
     Forged,
-    #[error("it came before")]
+    #[error("it was replayed")]
     Replayed,
     /// The call is old, or one of the clocks is wrong.
     #[error("its clock is more than two minutes off")]
@@ -86,11 +86,11 @@ pub struct Guard {
     verifier: Option<Verifier>,
     clock: WallClock,
     refused: [AtomicU64; Refusal::ALL.len()],
-    logged: Mutex<Logged>,
+    logged: Mutex<LastWarning>,
 }
 
 #[derive(Default)]
-struct Logged {
+struct LastWarning {
     at: Option<Instant>,
     refused: u64,
 }

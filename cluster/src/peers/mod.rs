@@ -3,12 +3,12 @@
 //! There are two connections to each other node. One is for the Raft group, the shard map and proposals, whose messages
 //! are small and urgent. The other is for searches and forwarded requests, whose answers may be large.
 
-mod answers;
 mod calls;
 mod channel;
 pub mod guard;
 pub mod messages;
 mod proof;
+mod service;
 mod tls;
 
 use std::collections::{BTreeMap, HashMap};
@@ -22,14 +22,17 @@ use thiserror::Error;
 use tonic::transport::Channel;
 use uuid::Uuid;
 
-pub use answers::Answers;
 pub use channel::PeerChannel;
 pub use guard::{Caller, Guard, Guarded, Refusal};
+pub use service::ControlService;
 pub use tls::PeerTls;
 
 use crate::gossip::seal::ClusterKeys;
 use crate::name::NodeName;
-use channel::{Identity, Stamp};
+use channel::{CallSigner, Identity};
+
+#[doc(hidden)]
+pub use crate::compat::peers::*;
 
 pub const CLUSTER_HEADER: &str = "aeterna-cluster";
 pub const FROM_HEADER: &str = "aeterna-from";
@@ -97,7 +100,7 @@ impl PeersError {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Purpose {
+enum ChannelKind {
     Control,
     Data,
 }
@@ -114,7 +117,7 @@ pub struct Peers {
 struct Channels {
     /// Certificates for new connections.
     tls: Option<PeerTls>,
-    by_address: HashMap<(String, Purpose), (Channel, u64)>,
+    by_address: HashMap<(String, ChannelKind), (Channel, u64)>,
     uses: u64,
 }
 
@@ -144,7 +147,7 @@ impl Peers {
 
     /// Returns a client for searches and forwarded requests. It connects on first use.
     pub fn node(&self, name: &NodeName, address: &str) -> Result<NodeClient, PeersError> {
-        let client = self.client(name, address, Purpose::Data)?;
+        let client = self.client(name, address, ChannelKind::Data)?;
         Ok(client
             .max_decoding_message_size(MAX_DATA_BYTES)
             .max_encoding_message_size(MAX_DATA_BYTES))
@@ -152,7 +155,7 @@ impl Peers {
 
     /// Returns a client for all other calls. It connects on first use.
     pub fn control(&self, name: &NodeName, address: &str) -> Result<NodeClient, PeersError> {
-        let client = self.client(name, address, Purpose::Control)?;
+        let client = self.client(name, address, ChannelKind::Control)?;
         Ok(client
             .max_decoding_message_size(MAX_CONTROL_BYTES)
             .max_encoding_message_size(MAX_CONTROL_BYTES))
@@ -173,15 +176,15 @@ impl Peers {
         &self,
         name: &NodeName,
         address: &str,
-        purpose: Purpose,
+        purpose: ChannelKind,
     ) -> Result<NodeClient, PeersError> {
         let channel = self.channel(address, purpose)?;
         let to = channel::header(name.as_str())?;
-        let stamp = Stamp { caller: Arc::clone(&self.identity), to };
+        let stamp = CallSigner { caller: Arc::clone(&self.identity), to };
         Ok(GeneratedClient::new(PeerChannel::new(channel, stamp)))
     }
 
-    fn channel(&self, address: &str, purpose: Purpose) -> Result<Channel, PeersError> {
+    fn channel(&self, address: &str, purpose: ChannelKind) -> Result<Channel, PeersError> {
         let mut channels = self.channels.lock();
         channels.uses += 1;
         let now = channels.uses;

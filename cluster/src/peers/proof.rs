@@ -114,7 +114,7 @@ impl Verifier {
             return Err(Refusal::Clock);
         }
         let mut sessions = self.sessions.lock();
-        match sessions.of((proof.key, proof.session)).come(proof.counter) {
+        match sessions.of((proof.key, proof.session)).record_call(proof.counter) {
             true => Ok(()),
             false => Err(Refusal::Replayed),
         }
@@ -129,13 +129,13 @@ fn derived(key: &ClusterKey) -> Result<hmac::Key, PeersError> {
 /// Replay windows of the calling processes.
 #[derive(Default)]
 struct Sessions {
-    windows: HashMap<(KeyId, SessionId), Window>,
+    windows: HashMap<(KeyId, SessionId), ReplayWindow>,
     /// Oldest first.
     known: VecDeque<(KeyId, SessionId)>,
 }
 
 impl Sessions {
-    fn of(&mut self, session: (KeyId, SessionId)) -> &mut Window {
+    fn of(&mut self, session: (KeyId, SessionId)) -> &mut ReplayWindow {
         if !self.windows.contains_key(&session) {
             if self.known.len() == MAX_SESSIONS
                 && let Some(oldest) = self.known.pop_front()
@@ -149,21 +149,21 @@ impl Sessions {
 }
 
 /// Which of a process's last calls have arrived.
-struct Window {
+struct ReplayWindow {
     highest: u64,
     /// A ring: bit `counter % WINDOW` for each of the last [`WINDOW`] counters.
     come: Box<[u64; WINDOW_WORDS]>,
 }
 
-impl Default for Window {
+impl Default for ReplayWindow {
     fn default() -> Self {
         Self { highest: 0, come: Box::new([0; WINDOW_WORDS]) }
     }
 }
 
-impl Window {
+impl ReplayWindow {
     /// Records a call. Returns whether it is new.
-    fn come(&mut self, counter: u64) -> bool {
+    fn record_call(&mut self, counter: u64) -> bool {
         if counter > self.highest {
             let skipped = (self.highest + 1)..counter;
             match counter - self.highest >= WINDOW {
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_can_be_changed() {
+    fn any_modification_is_refused() {
         let verifier = Verifier::new(&keys(1, None)).unwrap();
         let proof = prover(1).prove(&claim(), NOW);
         for place in 0..proof.len() {
@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_proof_is_refused() {
+    fn malformed_proofs_are_refused() {
         let verifier = Verifier::new(&keys(1, None)).unwrap();
         let proof = prover(1).prove(&claim(), NOW);
         let more = format!("{proof}-0");
@@ -325,12 +325,16 @@ mod tests {
     }
 
     #[test]
-    fn a_window_far_ahead_forgets_what_was() {
-        let mut window = Window::default();
-        assert!(window.come(5) && !window.come(5));
-        assert!(window.come(5 + WINDOW) && !window.come(5), "it could have come");
-        assert!(window.come(6) && !window.come(6));
-        assert!(window.come(u64::MAX) && !window.come(u64::MAX) && window.come(u64::MAX - 1));
+    fn a_large_jump_clears_the_replay_window() {
+        let mut window = ReplayWindow::default();
+        assert!(window.record_call(5) && !window.record_call(5));
+        assert!(window.record_call(5 + WINDOW) && !window.record_call(5), "it could have come");
+        assert!(window.record_call(6) && !window.record_call(6));
+        assert!(
+            window.record_call(u64::MAX)
+                && !window.record_call(u64::MAX)
+                && window.record_call(u64::MAX - 1)
+        );
     }
 
     #[test]
@@ -368,7 +372,7 @@ mod tests {
             let proof = prover(1).prove(&claim(), NOW);
             assert_eq!(verifier.verify(&proof, &claim(), NOW), Ok(()));
         }
-        let sessions = verifier.sessions.lock().unwrap();
+        let sessions = verifier.sessions.lock();
         assert_eq!((sessions.windows.len(), sessions.known.len()), (MAX_SESSIONS, MAX_SESSIONS));
     }
 }

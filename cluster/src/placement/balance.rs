@@ -1,6 +1,6 @@
 //! Balances owned shards first, and then moves as few bytes of copies as possible off overloaded nodes.
 
-use super::world::World;
+use super::planner::Planner;
 use super::{Reason, owners};
 
 /// Resolution of [`smallest_sum`]: the excess is divided into this many steps.
@@ -10,7 +10,7 @@ const STEPS: u64 = 4_096;
 const ROUNDS: usize = 8;
 
 /// Moves copies to different zones, balances owned shards, and then relieves nodes of copies, fullest first.
-pub(super) fn run(world: &mut World) {
+pub(super) fn run(world: &mut Planner) {
     for shard in 0..world.shards.len() {
         separate(world, shard);
     }
@@ -18,7 +18,7 @@ pub(super) fn run(world: &mut World) {
         let before = world.moves_left;
         owners::run(world);
         let mut nodes: Vec<usize> =
-            (0..world.names.len()).filter(|node| world.stays(*node)).collect();
+            (0..world.names.len()).filter(|node| world.may_keep_shards(*node)).collect();
         nodes.sort_by_key(|node| (std::cmp::Reverse(world.fullness(*node)), *node));
         for node in nodes {
             relieve(world, node);
@@ -30,24 +30,26 @@ pub(super) fn run(world: &mut World) {
 }
 
 /// Moves replicas that share a zone with another holder.
-fn separate(world: &mut World, shard: usize) {
+fn separate(world: &mut Planner, shard: usize) {
     for place in 0..world.shards[shard].replicas.len() {
         let node = world.shards[shard].replicas[place];
         let others = others_of(world, shard, node);
-        if world.is_apart(&others, node) {
+        if world.is_in_other_zone(&others, node) {
             continue;
         }
-        if let Some(new) = world.pick(shard, &others).filter(|new| world.is_apart(&others, *new)) {
+        if let Some(new) =
+            world.pick(shard, &others).filter(|new| world.is_in_other_zone(&others, *new))
+        {
             hand_over(world, shard, node, new, Reason::Apart);
         }
     }
 }
 
-fn others_of(world: &World, shard: usize, node: usize) -> Vec<usize> {
+fn others_of(world: &Planner, shard: usize, node: usize) -> Vec<usize> {
     world.holders(shard).into_iter().filter(|holder| *holder != node).collect()
 }
 
-fn hand_over(world: &mut World, shard: usize, from: usize, to: usize, reason: Reason) {
+fn hand_over(world: &mut Planner, shard: usize, from: usize, to: usize, reason: Reason) {
     if world.moves_left == 0 {
         return;
     }
@@ -58,11 +60,11 @@ fn hand_over(world: &mut World, shard: usize, from: usize, to: usize, reason: Re
     if let Some(copy) = copies.find(|copy| **copy == from) {
         *copy = to;
     }
-    world.because(shard, reason);
+    world.set_reason(shard, reason);
 }
 
 /// Moves copies off a node until it is within its bound or none of them can go elsewhere.
-fn relieve(world: &mut World, node: usize) {
+fn relieve(world: &mut Planner, node: usize) {
     let mut movable: Vec<usize> = (0..world.shards.len())
         .filter(|shard| world.shards[*shard].replicas.contains(&node))
         .collect();
@@ -86,12 +88,12 @@ fn relieve(world: &mut World, node: usize) {
 }
 
 /// Returns the least full node that can take a shard and stay within its bound.
-fn receiver(world: &World, shard: usize, from: usize) -> Option<usize> {
+fn receiver(world: &Planner, shard: usize, from: usize) -> Option<usize> {
     let others = others_of(world, shard, from);
     let can_take = |node: &usize| {
         *node != from
             && world.is_active(*node)
-            && world.is_apart(&others, *node)
+            && world.is_in_other_zone(&others, *node)
             && world.load(*node).saturating_add(world.weight(shard)) <= world.bound(*node)
     };
     let nodes = (0..world.names.len()).filter(can_take);

@@ -10,13 +10,16 @@
 
 mod balance;
 mod owners;
+mod planner;
 mod repair;
 mod ring;
-mod world;
 
 use std::collections::BTreeMap;
 
 use crate::name::{NodeName, ShardId};
+
+#[doc(hidden)]
+pub use crate::compat::placement::*;
 
 /// Upper limit of a node's load after [`rebalance`], in percent of its share. Very large shards may exceed it.
 pub const OVERLOAD_PERCENT: u64 = 125;
@@ -26,7 +29,7 @@ pub const UNDERLOAD_PERCENT: u64 = 75;
 pub const SHARD_OVERHEAD: u64 = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+pub enum NodeState {
     Active,
     /// The node keeps its shards but takes no more, for example because its disk is above the high watermark.
     Full,
@@ -37,7 +40,7 @@ pub enum State {
 
 #[derive(Clone, Debug)]
 pub struct Node {
-    pub state: State,
+    pub state: NodeState,
     /// Relative capacity; 100 is standard, and 0 counts as 1.
     pub capacity: u32,
     /// Copies of a shard are placed in different zones as far as possible.
@@ -109,7 +112,7 @@ pub fn repair(input: &Input) -> Plan {
 
 /// Like [`repair`], but prefers a shard's former owner for a missing copy, if it may have one.
 pub(crate) fn repair_after(input: &Input, former: &FormerOwners) -> Plan {
-    let mut world = world::World::new(input, former);
+    let mut world = planner::Planner::new(input, former);
     repair::run(&mut world);
     world.plan()
 }
@@ -117,14 +120,14 @@ pub(crate) fn repair_after(input: &Input, former: &FormerOwners) -> Plan {
 /// Like [`repair`], but also separates copies that share a zone, and moves shards from nodes that own or hold too much
 /// to those with too little. A node with a copy is preferred as the new owner.
 pub fn rebalance(input: &Input) -> Plan {
-    rebalance_in_part(input, usize::MAX)
+    rebalance_limited(input, usize::MAX)
 }
 
 /// Returns at most the first `moves` moves of [`rebalance`]. Each of these improves the balance without the others.
 /// Moves from the middle of the plan might not, and could be undone by the next plan.
-pub(crate) fn rebalance_in_part(input: &Input, moves: usize) -> Plan {
+pub(crate) fn rebalance_limited(input: &Input, moves: usize) -> Plan {
     let former = FormerOwners::new();
-    let mut world = world::World::new(input, &former);
+    let mut world = planner::Planner::new(input, &former);
     repair::run(&mut world);
     world.moves_left = moves;
     balance::run(&mut world);

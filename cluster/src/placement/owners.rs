@@ -6,13 +6,13 @@
 use std::cmp::Reverse;
 
 use super::Reason;
-use super::world::World;
+use super::planner::Planner;
 
 /// Maximum number of passes over the nodes. A shard that one node gives away may be what another lacked.
 const ROUNDS: usize = 8;
 
 /// The shards of each node, by node number.
-struct Lists {
+struct ShardLists {
     owned: Vec<Vec<usize>>,
     copies: Vec<Vec<usize>>,
 }
@@ -21,8 +21,8 @@ struct Lists {
 type Move = (usize, usize);
 
 /// Takes shards from nodes that own too much, and gives shards to nodes that own too little.
-pub(super) fn run(world: &mut World) {
-    let mut lists = Lists::of(world);
+pub(super) fn run(world: &mut Planner) {
+    let mut lists = ShardLists::of(world);
     for _ in 0..ROUNDS {
         let (gave, took) = (give(world, &mut lists), take(world, &mut lists));
         if !gave && !took {
@@ -31,11 +31,11 @@ pub(super) fn run(world: &mut World) {
     }
 }
 
-fn give(world: &mut World, lists: &mut Lists) -> bool {
+fn give(world: &mut Planner, lists: &mut ShardLists) -> bool {
     let mut has_moved = false;
-    for from in by_ownership(world, |node| world.stays(node)).into_iter().rev() {
+    for from in by_ownership(world, |node| world.may_keep_shards(node)).into_iter().rev() {
         while let Some(excess) = world.excess(from)
-            && let Some(next) = next_given(world, lists, from, excess)
+            && let Some(next) = next_move_from(world, lists, from, excess)
         {
             lists.carry_out(world, next);
             has_moved = true;
@@ -44,13 +44,13 @@ fn give(world: &mut World, lists: &mut Lists) -> bool {
     has_moved
 }
 
-fn take(world: &mut World, lists: &mut Lists) -> bool {
+fn take(world: &mut Planner, lists: &mut ShardLists) -> bool {
     let mut has_moved = false;
     for to in by_ownership(world, |node| world.is_active(node)) {
-        if !world.is_short(to) {
+        if !world.is_underloaded(to) {
             continue;
         }
-        while let Some(next) = next_taken(world, lists, to) {
+        while let Some(next) = next_move_to(world, lists, to) {
             lists.carry_out(world, next);
             has_moved = true;
         }
@@ -59,20 +59,21 @@ fn take(world: &mut World, lists: &mut Lists) -> bool {
 }
 
 /// Returns nodes sorted by how much of their share they own, least first.
-fn by_ownership(world: &World, wanted: impl Fn(usize) -> bool) -> Vec<usize> {
+fn by_ownership(world: &Planner, wanted: impl Fn(usize) -> bool) -> Vec<usize> {
     let mut nodes: Vec<usize> = (0..world.names.len()).filter(|node| wanted(*node)).collect();
     nodes.sort_by_key(|node| (world.ownership(*node), *node));
     nodes
 }
 
 /// Returns the next shard that an overloaded node hands over, preferably to a node with a copy.
-fn next_given(world: &World, lists: &Lists, from: usize, excess: u64) -> Option<Move> {
+fn next_move_from(world: &Planner, lists: &ShardLists, from: usize, excess: u64) -> Option<Move> {
     let owned = &lists.owned[from];
     let with_copy = owned.iter().flat_map(|shard| {
         let copies = world.shards[*shard].replicas.iter();
         copies.filter(|copy| world.is_active(**copy)).map(|copy| (*shard, *copy))
     });
-    let emptiest = |(shard, to): &Move| (world.ownership(*to), off(world, *shard, excess), *shard);
+    let emptiest =
+        |(shard, to): &Move| (world.ownership(*to), distance(world, *shard, excess), *shard);
     let with_copy = with_copy.filter(|next| is_better(world, *next)).min_by_key(emptiest);
     with_copy.or_else(|| {
         let receivers = by_ownership(world, |node| world.is_active(node));
@@ -82,17 +83,17 @@ fn next_given(world: &World, lists: &Lists, from: usize, excess: u64) -> Option<
 
 /// Returns the next shard for a node that owns too little, or `None` when another one would not bring it closer to its
 /// share.
-fn next_taken(world: &World, lists: &Lists, to: usize) -> Option<Move> {
+fn next_move_to(world: &Planner, lists: &ShardLists, to: usize) -> Option<Move> {
     let missing = world.missing(to)?;
     let is_nearer = |shard: &usize| world.weight(*shard) / 2 < missing;
     let copies = lists.copies[to].iter().copied().filter(is_nearer).map(|shard| (shard, to));
     let fullest = |(shard, _): &Move| {
         let owner = world.shards[*shard].owner.map(|owner| world.ownership(owner));
-        (Reverse(owner), off(world, *shard, missing), *shard)
+        (Reverse(owner), distance(world, *shard, missing), *shard)
     };
     let with_copy = copies.filter(|next| is_better(world, *next)).min_by_key(fullest);
     with_copy.or_else(|| {
-        let donors = by_ownership(world, |node| world.stays(node)).into_iter().rev();
+        let donors = by_ownership(world, |node| world.may_keep_shards(node)).into_iter().rev();
         let mut donors = donors.filter(|from| *from != to);
         donors.find_map(|from| {
             let near: Vec<usize> = lists.owned[from].iter().copied().filter(is_nearer).collect();
@@ -102,33 +103,33 @@ fn next_taken(world: &World, lists: &Lists, to: usize) -> Option<Move> {
 }
 
 /// Returns the shard whose weight is closest to `wanted`, among those that may be copied to a node.
-fn copied(world: &World, shards: &[usize], to: usize, wanted: u64) -> Option<Move> {
+fn copied(world: &Planner, shards: &[usize], to: usize, wanted: u64) -> Option<Move> {
     let may_stand = |shard: usize| {
         let held = &world.shards[shard];
-        held.owner != Some(to) && world.is_apart(&held.replicas, to)
+        held.owner != Some(to) && world.is_in_other_zone(&held.replicas, to)
     };
     let moves = shards.iter().map(|shard| (*shard, to));
     let moves = moves.filter(|next| may_stand(next.0) && is_better(world, *next));
-    moves.min_by_key(|(shard, _)| (off(world, *shard, wanted), *shard))
+    moves.min_by_key(|(shard, _)| (distance(world, *shard, wanted), *shard))
 }
 
-fn off(world: &World, shard: usize, wanted: u64) -> u64 {
+fn distance(world: &Planner, shard: usize, wanted: u64) -> u64 {
     world.weight(shard).abs_diff(wanted)
 }
 
 /// Returns whether a move brings the two nodes closer to each other, its shard is not pinned, and the limit of moves is
 /// not reached.
-fn is_better(world: &World, (shard, to): Move) -> bool {
+fn is_better(world: &Planner, (shard, to): Move) -> bool {
     if world.moves_left == 0 {
         return false;
     }
     let Some(from) = world.shards[shard].owner else { return false };
     let is_pinned = world.input.shards[shard].pin.as_ref() == Some(world.names[from]);
-    from != to && !is_pinned && world.evens_out(shard, from, to)
+    from != to && !is_pinned && world.improves_balance(shard, from, to)
 }
 
-impl Lists {
-    fn of(world: &World) -> Self {
+impl ShardLists {
+    fn of(world: &Planner) -> Self {
         let nodes = world.names.len();
         let mut lists = Self { owned: vec![Vec::new(); nodes], copies: vec![Vec::new(); nodes] };
         for (number, held) in world.shards.iter().enumerate() {
@@ -140,7 +141,7 @@ impl Lists {
 
     /// Changes a shard's owner. If the new owner had a copy, the former one keeps a copy; otherwise it releases the
     /// shard.
-    fn carry_out(&mut self, world: &mut World, (shard, to): Move) {
+    fn carry_out(&mut self, world: &mut Planner, (shard, to): Move) {
         let Some(from) = world.shards[shard].owner else { return };
         world.moves_left -= 1;
         self.owned[from].retain(|owned| *owned != shard);
@@ -157,7 +158,7 @@ impl Lists {
             }
         }
         world.set_owner(shard, Some(to));
-        world.because(shard, Reason::Balance);
+        world.set_reason(shard, Reason::Balance);
     }
 }
 
@@ -165,7 +166,7 @@ impl Lists {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use crate::name::NodeName;
-    use crate::placement::{Input, Node, Shard, State, rebalance_in_part};
+    use crate::placement::{Input, Node, NodeState, Shard, rebalance_limited};
 
     fn name(number: usize) -> NodeName {
         format!("node-{number}").parse().unwrap()
@@ -173,7 +174,7 @@ mod tests {
 
     /// Returns an input in which one node owns all shards and the next nodes have the copies.
     fn lopsided(nodes: usize, copies: usize) -> Input {
-        let node = || Node { state: State::Active, capacity: 100, zone: None };
+        let node = || Node { state: NodeState::Active, capacity: 100, zone: None };
         let shard = |number: u64| Shard {
             bytes: number * number * 7_919 % 64_000_001,
             owner: Some(name(0)),
@@ -185,13 +186,13 @@ mod tests {
     }
 
     #[test]
-    fn a_few_moves_at_a_time_come_to_an_end() {
+    fn limited_rebalancing_terminates() {
         for (nodes, copies) in [(3, 1), (3, 2), (5, 1), (5, 2), (5, 3), (7, 2)] {
             for at_once in [1, 3, 8] {
                 let mut input = lopsided(nodes, copies);
                 let mut moves = 0;
                 loop {
-                    let plan = rebalance_in_part(&input, at_once);
+                    let plan = rebalance_limited(&input, at_once);
                     if plan.changes.is_empty() {
                         break;
                     }

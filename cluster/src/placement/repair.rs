@@ -1,14 +1,14 @@
 //! Finds holders for shards that have too few.
 
 use super::Reason;
-use super::world::World;
+use super::planner::Planner;
 
 /// Repairs all shards, largest first, because small ones fit into the remaining gaps.
-pub(super) fn run(world: &mut World) {
+pub(super) fn run(world: &mut Planner) {
     let mut shards: Vec<usize> = (0..world.shards.len()).collect();
     shards.sort_by_key(|shard| (std::cmp::Reverse(world.weight(*shard)), *shard));
     for shard in &shards {
-        let_go_of_the_lost(world, *shard);
+        remove_lost_holders(world, *shard);
     }
     // All shards get an owner first: serving a shard matters more than another shard's second copy.
     for shard in &shards {
@@ -20,39 +20,39 @@ pub(super) fn run(world: &mut World) {
 }
 
 /// Removes lost holders. Replicas on leaving nodes go at once, but a leaving owner stays until there is another.
-fn let_go_of_the_lost(world: &mut World, shard: usize) {
+fn remove_lost_holders(world: &mut Planner, shard: usize) {
     let before = &world.input.shards[shard];
     let held = &world.shards[shard];
     let unknown = before.owner.is_some() && held.owner.is_none()
         || before.replicas.len() > held.replicas.len();
     if unknown {
-        world.because(shard, Reason::Lost);
+        world.set_reason(shard, Reason::Lost);
     }
     let (staying, lost): (Vec<usize>, Vec<usize>) =
-        world.shards[shard].replicas.iter().partition(|node| world.stays(**node));
+        world.shards[shard].replicas.iter().partition(|node| world.may_keep_shards(**node));
     for node in lost {
         world.give(node, shard);
-        let leaving = world.state(node) == super::State::Leaving;
-        world.because(shard, if leaving { Reason::Leaving } else { Reason::Lost });
+        let leaving = world.state(node) == super::NodeState::Leaving;
+        world.set_reason(shard, if leaving { Reason::Leaving } else { Reason::Lost });
     }
     world.shards[shard].replicas = staying;
     if let Some(owner) = world.shards[shard].owner
-        && world.state(owner) == super::State::Dead
+        && world.state(owner) == super::NodeState::Dead
     {
         world.give(owner, shard);
         world.set_owner(shard, None);
-        world.because(shard, Reason::Lost);
+        world.set_reason(shard, Reason::Lost);
     }
 }
 
-fn find_owner(world: &mut World, shard: usize) {
+fn find_owner(world: &mut Planner, shard: usize) {
     let now = world.shards[shard].owner;
     let pin = world.input.shards[shard].pin.as_ref();
     let pin = pin.and_then(|pin| world.number(pin));
     let pin = pin.filter(|pin| world.is_active(*pin));
     let is_settled = match (now, pin) {
         (Some(now), Some(pin)) => now == pin,
-        (Some(now), None) => world.stays(now),
+        (Some(now), None) => world.may_keep_shards(now),
         (None, _) => false,
     };
     if is_settled {
@@ -75,7 +75,7 @@ fn find_owner(world: &mut World, shard: usize) {
         world.take(new, shard);
     }
     world.set_owner(shard, Some(new));
-    world.because(
+    world.set_reason(
         shard,
         match (now, pin) {
             (_, Some(_)) => Reason::Pinned,
@@ -85,7 +85,7 @@ fn find_owner(world: &mut World, shard: usize) {
     );
 }
 
-fn find_replicas(world: &mut World, shard: usize) {
+fn find_replicas(world: &mut Planner, shard: usize) {
     let Some(owner) = world.shards[shard].owner else { return };
     // Surplus replicas are removed from the fullest nodes.
     let mut kept: Vec<usize> = Vec::new();
@@ -96,7 +96,7 @@ fn find_replicas(world: &mut World, shard: usize) {
             kept.push(replica);
         } else {
             world.give(replica, shard);
-            world.because(shard, Reason::Copies);
+            world.set_reason(shard, Reason::Copies);
         }
     }
     while kept.len() + 1 < world.copies() {
@@ -105,7 +105,7 @@ fn find_replicas(world: &mut World, shard: usize) {
         let Some(new) = former.or_else(|| world.pick(shard, &others)) else { break };
         world.take(new, shard);
         kept.push(new);
-        world.because(shard, Reason::Copies);
+        world.set_reason(shard, Reason::Copies);
     }
     world.shards[shard].replicas = kept;
 }

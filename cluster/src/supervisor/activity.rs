@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use crate::name::ShardId;
 
-use super::follow::Step;
+use super::steps::Step;
 
 /// Number of failures that are kept.
 const FAILURES: usize = 32;
@@ -16,7 +16,7 @@ const FAILURE_LENGTH: usize = 400;
 
 /// A step that is running or will be retried.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Doing {
+pub struct ActiveStep {
     pub step: Step,
     pub since: SystemTime,
     /// Number of failures in a row.
@@ -32,7 +32,7 @@ pub struct Failure {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SupervisorStatus {
     /// The current step of each shard that has one.
-    pub doing: BTreeMap<ShardId, Doing>,
+    pub doing: BTreeMap<ShardId, ActiveStep>,
     /// Recent failures, newest first.
     pub failures: Vec<Failure>,
     pub leads: bool,
@@ -40,12 +40,12 @@ pub struct SupervisorStatus {
 
 #[derive(Default)]
 pub(super) struct Activity {
-    inner: Mutex<Inner>,
+    inner: Mutex<ActivityLog>,
 }
 
 #[derive(Default)]
-struct Inner {
-    doing: BTreeMap<ShardId, Doing>,
+struct ActivityLog {
+    doing: BTreeMap<ShardId, ActiveStep>,
     failures: VecDeque<Failure>,
     leads: bool,
 }
@@ -56,7 +56,7 @@ impl Activity {
         let before = inner.doing.get(&shard).filter(|doing| doing.step == step);
         let failures = before.map_or(0, |doing| doing.failures);
         let since = before.map_or_else(SystemTime::now, |doing| doing.since);
-        inner.doing.insert(shard, Doing { step, since, failures });
+        inner.doing.insert(shard, ActiveStep { step, since, failures });
     }
 
     pub fn end(&self, shard: ShardId) {
@@ -86,7 +86,7 @@ impl Activity {
     }
 }
 
-impl Inner {
+impl ActivityLog {
     fn note(&mut self, what: &str) {
         if self.failures.len() == FAILURES {
             self.failures.pop_front();

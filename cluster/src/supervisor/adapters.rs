@@ -83,10 +83,10 @@ pub struct GossipAdapter {
     /// Usage, in thousandths, above which a disk is full.
     disk_full_permille: u64,
     /// The last view, which is reused until gossip changes.
-    made: Mutex<Option<Made>>,
+    made: Mutex<Option<CachedView>>,
 }
 
-struct Made {
+struct CachedView {
     of: Arc<BTreeMap<NodeName, Peer>>,
     view: Arc<PeersView>,
 }
@@ -141,7 +141,7 @@ impl MembershipApi for GossipAdapter {
         }
         let view = of.iter().map(|(name, peer)| (name.clone(), self.view(peer)));
         let view = Arc::new(view.collect::<PeersView>());
-        *made = Some(Made { of, view: Arc::clone(&view) });
+        *made = Some(CachedView { of, view: Arc::clone(&view) });
         view
     }
 }

@@ -4,19 +4,19 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::follower::Mode;
-use super::run::{Supervisor, join_of};
+use super::reconciler::Mode;
+use super::run::{Supervisor, join_command};
 use crate::consensus::RaftId;
 use crate::name::ShardId;
 use crate::shard_map::{Command, ShardMap};
 
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum time that a stopping node waits until the Raft group no longer needs its vote.
-const VOTE_PATIENCE: Duration = Duration::from_secs(20);
+const VOTE_TIMEOUT: Duration = Duration::from_secs(20);
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Drained {
+pub struct DrainReport {
     pub handed_over: Vec<ShardId>,
     /// Shards that this node still owns in the map. They are served again when it is back, or after its heartbeat
     /// timeout.
@@ -33,7 +33,7 @@ impl Supervisor {
     /// takes no shards afterwards.
     ///
     /// Gossip should show that the node drains before this is called.
-    pub async fn drain(&self, deadline: Duration) -> Drained {
+    pub async fn drain(&self, deadline: Duration) -> DrainReport {
         let end = Instant::now() + deadline;
         let before = self.owned(&self.router().map());
         let handed_over = timeout_at(end, async {
@@ -51,8 +51,8 @@ impl Supervisor {
         self.set_mode(Mode::Close);
         let closed = timeout_at(end, self.everything_closed()).await.is_ok();
         // Even if the shards took all of the time, the group gets a little more.
-        let vote_end = (end + deadline / 10).min(Instant::now() + VOTE_PATIENCE);
-        let spared = timeout_at(vote_end, self.spared()).await.is_ok();
+        let vote_end = (end + deadline / 10).min(Instant::now() + VOTE_TIMEOUT);
+        let spared = timeout_at(vote_end, self.wait_until_vote_is_spare()).await.is_ok();
         if !spared {
             tracing::warn!(
                 "this node stops although the Raft group needs its vote: no shard changes its owner until it or another \
@@ -61,13 +61,13 @@ impl Supervisor {
         }
         let left = self.owned(&self.router().map());
         let handed_over = before.into_iter().filter(|shard| !left.contains(shard)).collect();
-        Drained { handed_over, left, closed, spared }
+        DrainReport { handed_over, left, closed, spared }
     }
 
     /// Makes the node of this name a member that stays, after [`Self::drain`] marked it as leaving. Needed when a node
     /// stops because another one has its name.
-    pub async fn leave_name(&self) {
-        let Some(join) = join_of(self.router().me(), self.membership()) else { return };
+    pub async fn release_name(&self) {
+        let Some(join) = join_command(self.router().me(), self.membership()) else { return };
         if let Err(error) = self.proposals().propose(&join, PROPOSE_DEADLINE).await {
             tracing::warn!(%error, "the other node with this one's name gets no shards until it is restarted");
         }
@@ -91,7 +91,7 @@ impl Supervisor {
             if self.owned(&self.router().map()).is_empty() {
                 return;
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -100,7 +100,7 @@ impl Supervisor {
     ///
     /// Departures are committed one after another. When voters stop at the same moment, the last ones that are needed
     /// see this in the map, and wait until their votes are handed over.
-    async fn spared(&self) {
+    async fn wait_until_vote_is_spare(&self) {
         #[cfg(feature = "mistakes")]
         if super::mistakes::are_votes_taken_along() {
             return;
@@ -120,7 +120,7 @@ impl Supervisor {
             } else if self.can_be_spared(&map) {
                 return;
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -160,7 +160,7 @@ impl Supervisor {
 
     async fn everything_closed(&self) {
         while !self.host().held().is_empty() {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 

@@ -13,7 +13,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::activity::Activity;
 use super::decide::{self, Action, Situation, decide};
-use super::memory::Memory;
+use super::observations::Observations;
 use super::rules::Rules;
 use super::{ConsensusApi, MembershipApi, ProposeFailure};
 use crate::shard_map::Command;
@@ -28,7 +28,7 @@ pub(super) struct Leader {
     pub activity: Arc<Activity>,
     pub rules: Arc<Rules>,
     /// Kept up to date on every node, so that a new leader can decide at once.
-    pub memory: Arc<Mutex<Memory>>,
+    pub memory: Arc<Mutex<Observations>>,
     pub tick: Duration,
 }
 
@@ -74,7 +74,7 @@ impl Leader {
             |action: &Action| matches!(action, Action::Propose(Command::BeginMove { .. }));
         // More moves may be needed once these have ended, so balance is recorded only when there are none.
         let has_balanced =
-            raft.leads && decide::looks_for_balance(&situation) && !actions.iter().any(is_moving);
+            raft.leads && decide::checks_balance(&situation) && !actions.iter().any(is_moving);
         if has_balanced && (is_confirmed || actions.is_empty()) {
             memory.set_balanced(now);
         }

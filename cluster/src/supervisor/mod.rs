@@ -18,18 +18,18 @@ mod activity;
 mod adapters;
 pub mod decide;
 mod drain;
-mod feed;
-pub mod follow;
-mod follower;
 mod leader;
-pub mod memory;
+mod map_updates;
 #[cfg(feature = "mistakes")]
 mod mistakes;
+pub mod observations;
 pub mod proposals;
 mod rebalance;
+mod reconciler;
 pub mod rules;
 mod run;
 mod sizes;
+pub mod steps;
 pub mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,13 +45,16 @@ use crate::name::{Epoch, NodeName, ShardId};
 use crate::shard_map::{Command, Outcome, ShardMap};
 use view::{PeersView, RaftView};
 
-pub use activity::{Doing, Failure, SupervisorStatus};
+pub use activity::{ActiveStep, Failure, SupervisorStatus};
 pub use adapters::GossipAdapter;
-pub use drain::Drained;
+pub use drain::DrainReport;
 #[cfg(feature = "mistakes")]
 pub use mistakes::take_votes_along;
-pub use rebalance::{Balance, Load, Rebalanced};
-pub use run::{Parts, Supervisor, SupervisorConfig};
+pub use rebalance::{Load, RebalancePlan, RebalanceReport};
+pub use run::{Supervisor, SupervisorConfig, SupervisorParts};
+
+#[doc(hidden)]
+pub use crate::compat::supervisor::*;
 
 /// The shards on this node's disk. Calls for the same shard never overlap.
 #[async_trait]
@@ -71,7 +74,7 @@ pub trait ShardHost: Send + Sync + 'static {
     ///
     /// Replicas need this, and so does the next owner of a shard, so that little is left to copy when the owner stops
     /// writing. It must be idempotent; the epoch of an existing copy may grow. The copy is held as
-    /// [`HeldState::Replica`]. A host without replicas does nothing here and copies everything on activation.
+    /// [`HostedState::Replica`]. A host without replicas does nothing here and copies everything on activation.
     ///
     /// # Errors
     /// The call is retried.
@@ -96,20 +99,20 @@ pub trait ShardHost: Send + Sync + 'static {
     async fn release(&self, shard: ShardId, upload: bool) -> Result<(), HostError>;
 
     /// Lists the shards on disk, without blocking.
-    fn held(&self) -> Vec<Held>;
+    fn held(&self) -> Vec<HostedShard>;
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Held {
+pub struct HostedShard {
     pub shard: ShardId,
     pub epoch: Epoch,
-    pub state: HeldState,
+    pub state: HostedState,
     /// Size of its index.
     pub bytes: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HeldState {
+pub enum HostedState {
     /// The shard is being restored or opened.
     Opening,
     Serving,

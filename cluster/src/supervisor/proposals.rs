@@ -12,9 +12,9 @@ use crate::name::NodeName;
 use crate::shard_map::{Command, Outcome};
 
 /// Maximum number of redirects to another leader that are followed in a row.
-const HOPS: usize = 4;
+const MAX_REDIRECTS: usize = 4;
 /// Maximum number of nodes that are asked before a pause.
-const ASKED: usize = 64;
+const MAX_NODES_ASKED: usize = 64;
 /// Elections take seconds, so a short pause is enough.
 const PAUSE: Duration = Duration::from_millis(200);
 const CALL_DEADLINE: Duration = Duration::from_secs(5);
@@ -105,7 +105,7 @@ impl Proposals {
         end: Instant,
     ) -> Result<Option<Outcome>, ProposeFailure> {
         let mut node = first;
-        for _ in 0..HOPS {
+        for _ in 0..MAX_REDIRECTS {
             let deadline = end.saturating_duration_since(Instant::now()).min(CALL_DEADLINE);
             match self.peers.propose(&node, command, deadline).await {
                 Ok(Proposed::Applied(outcome)) => {
@@ -132,7 +132,7 @@ impl Proposals {
             name: name.clone(),
             address: address.to_owned(),
         };
-        others.map(|(name, peer)| node(name, &peer.grpc)).take(ASKED).collect()
+        others.map(|(name, peer)| node(name, &peer.grpc)).take(MAX_NODES_ASKED).collect()
     }
 
     fn known(&self) -> Option<RaftNode> {

@@ -24,7 +24,7 @@ pub struct Load {
 
 /// A plan, with the load before and after it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Balance {
+pub struct RebalancePlan {
     pub plan: Plan,
     /// Each member's load now. Shards that are being moved count for their next owner.
     pub before: BTreeMap<NodeName, Load>,
@@ -32,8 +32,8 @@ pub struct Balance {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Rebalanced {
-    pub balance: Balance,
+pub struct RebalanceReport {
+    pub balance: RebalancePlan,
     /// Shards whose move has begun or whose replicas have changed.
     pub begun: Vec<ShardId>,
     /// Shards that stay, because they have changed since the plan was made.
@@ -42,13 +42,13 @@ pub struct Rebalanced {
 
 impl Supervisor {
     /// Returns the changes after which no member holds over a quarter more than its share, as seen by this node.
-    pub fn plan_rebalance(&self) -> Balance {
+    pub fn plan_rebalance(&self) -> RebalancePlan {
         self.with_situation(|situation| {
             let input = decide::placement_input(situation);
             let plan = placement::rebalance(&input);
             let before = loads(&input, None);
             let after = loads(&input, Some(&plan));
-            Balance { plan, before, after }
+            RebalancePlan { plan, before, after }
         })
     }
 
@@ -56,12 +56,12 @@ impl Supervisor {
     ///
     /// # Errors
     /// When the Raft group does not answer before the deadline. Part of the plan may have begun.
-    pub async fn rebalance(&self, deadline: Duration) -> Result<Rebalanced, ProposeFailure> {
+    pub async fn rebalance(&self, deadline: Duration) -> Result<RebalanceReport, ProposeFailure> {
         let end = Instant::now() + deadline;
         let balance = self.plan_rebalance();
         let plan = balance.plan.clone();
         let commands = self.with_situation(|situation| decide::carry_out(situation, plan));
-        let mut rebalanced = Rebalanced { balance, ..Rebalanced::default() };
+        let mut rebalanced = RebalanceReport { balance, ..RebalanceReport::default() };
         for command in commands {
             let shards = shards_of(&command);
             let left = end.saturating_duration_since(Instant::now());

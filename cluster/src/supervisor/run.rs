@@ -10,21 +10,21 @@ use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::activity::{Activity, SupervisorStatus};
-use super::follower::{Follower, Limits, Mode};
 use super::leader::Leader;
-use super::memory::Memory;
+use super::observations::Observations;
 use super::proposals::Proposals;
+use super::reconciler::{Limits, Mode, Reconciler};
 use super::rules::Rules;
-use super::{ConsensusApi, MembershipApi, PeerApi, ShardHost, feed};
+use super::{ConsensusApi, MembershipApi, PeerApi, ShardHost, map_updates};
 use crate::name::NodeName;
 use crate::router::Router;
 use crate::shard_map::{Command, ShardMap};
 
 /// For this long after its start, and at least until that is committed, a node announces its return when the map says
 /// that it leaves. Such an entry dates from before the restart; a later one means that the running node was drained.
-const HOMECOMING: Duration = Duration::from_secs(30);
+const REJOIN_PERIOD: Duration = Duration::from_secs(30);
 /// Interval of the check whether the map marks this node as leaving.
-const HOMECOMING_LOOK: Duration = Duration::from_secs(1);
+const REJOIN_INTERVAL: Duration = Duration::from_secs(1);
 /// Time limit for one attempt.
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(10);
 
@@ -51,7 +51,7 @@ impl Default for SupervisorConfig {
 }
 
 #[derive(Clone)]
-pub struct Parts {
+pub struct SupervisorParts {
     pub consensus: Arc<dyn ConsensusApi>,
     pub membership: Arc<dyn MembershipApi>,
     pub host: Arc<dyn ShardHost>,
@@ -61,11 +61,11 @@ pub struct Parts {
 
 /// A node's supervisor. Dropping it aborts its tasks and their calls to the host at once, as a crash would.
 pub struct Supervisor {
-    parts: Parts,
+    parts: SupervisorParts,
     proposals: Arc<Proposals>,
     activity: Arc<Activity>,
     rules: Arc<Rules>,
-    memory: Arc<Mutex<Memory>>,
+    memory: Arc<Mutex<Observations>>,
     mode: watch::Sender<Mode>,
     /// Whether the node drains. The lock is held while the node announces its return, so that this cannot overtake the
     /// announcement of its departure.
@@ -76,15 +76,15 @@ pub struct Supervisor {
 
 impl Supervisor {
     /// Starts the tasks. Must be called within a Tokio runtime.
-    pub fn start(config: SupervisorConfig, parts: Parts) -> Self {
-        let Parts { consensus, membership, host, peers, router } = parts.clone();
+    pub fn start(config: SupervisorConfig, parts: SupervisorParts) -> Self {
+        let SupervisorParts { consensus, membership, host, peers, router } = parts.clone();
         let me = router.me().clone();
         let proposals =
             Proposals::new(me, Arc::clone(&consensus), Arc::clone(&membership), Arc::clone(&peers));
         let activity = Arc::new(Activity::default());
         let mode = watch::Sender::new(Mode::Follow);
         let draining = Arc::new(Draining::new(false));
-        let follower = Follower {
+        let follower = Reconciler {
             host,
             router: Arc::clone(&router),
             membership: Arc::clone(&membership),
@@ -98,7 +98,7 @@ impl Supervisor {
             mode: mode.subscribe(),
         };
         let rules = Arc::new(config.rules);
-        let memory = Arc::new(Mutex::new(Memory::default()));
+        let memory = Arc::new(Mutex::new(Observations::default()));
         let leader = Leader {
             consensus: Arc::clone(&consensus),
             membership: Arc::clone(&membership),
@@ -107,20 +107,20 @@ impl Supervisor {
             memory: Arc::clone(&memory),
             tick: config.tick,
         };
-        let home = Homecoming {
+        let home = Rejoin {
             router: Arc::clone(&router),
             consensus: Arc::clone(&consensus),
             membership: Arc::clone(&membership),
             proposals: Arc::clone(&proposals),
             draining: Arc::clone(&draining),
         };
-        let feed = feed::run(router, consensus, membership, peers, config.tick);
+        let feed = map_updates::run(router, consensus, membership, peers, config.tick);
         let failed = watch::Sender::new(None);
         let tasks = vec![
-            watched("the follower of the shard map", &failed, follower.run()),
-            watched("the leader's decisions", &failed, leader.run()),
-            watched("the feed of shard maps", &failed, feed),
-            watched("the return after a restart", &failed, home.run()),
+            spawn_monitored("the follower of the shard map", &failed, follower.run()),
+            spawn_monitored("the leader's decisions", &failed, leader.run()),
+            spawn_monitored("the feed of shard maps", &failed, feed),
+            spawn_monitored("the return after a restart", &failed, home.run()),
         ];
         Self { parts, proposals, activity, rules, memory, mode, draining, failed, tasks }
     }
@@ -161,7 +161,7 @@ impl Supervisor {
         &self.rules
     }
 
-    pub(super) fn memory(&self) -> &Mutex<Memory> {
+    pub(super) fn memory(&self) -> &Mutex<Observations> {
         &self.memory
     }
 
@@ -182,7 +182,7 @@ impl Drop for Supervisor {
 }
 
 /// Spawns a task and reports a panic of it in `failed`.
-fn watched(
+fn spawn_monitored(
     name: &'static str,
     failed: &watch::Sender<Option<&'static str>>,
     task: impl Future<Output = ()> + Send + 'static,
@@ -198,7 +198,7 @@ fn watched(
 }
 
 /// Returns the command that makes a node a member that stays; `None` before gossip shows the node.
-pub(super) fn join_of(name: &NodeName, membership: &dyn MembershipApi) -> Option<Command> {
+pub(super) fn join_command(name: &NodeName, membership: &dyn MembershipApi) -> Option<Command> {
     let peers = membership.peers();
     let peer = peers.get(name)?;
     let (node, zone) = (name.clone(), peer.zone.clone());
@@ -209,7 +209,7 @@ type Draining = tokio::sync::Mutex<bool>;
 
 /// Announces that this node is back, in case it had left before its restart. It always does so: the departure may still
 /// be in the log of a node that is not the leader yet, and be committed long after this start.
-struct Homecoming {
+struct Rejoin {
     router: Arc<Router>,
     consensus: Arc<dyn ConsensusApi>,
     membership: Arc<dyn MembershipApi>,
@@ -217,9 +217,9 @@ struct Homecoming {
     draining: Arc<Draining>,
 }
 
-impl Homecoming {
+impl Rejoin {
     async fn run(self) {
-        let end = Instant::now() + HOMECOMING;
+        let end = Instant::now() + REJOIN_PERIOD;
         let mut maps = self.router.watch();
         let (mut is_back, mut has_failed) = (false, false);
         while !is_back || Instant::now() < end {
@@ -243,18 +243,20 @@ impl Homecoming {
             drop(draining);
             tokio::select! {
                 changed = maps.changed() => if changed.is_err() { return },
-                () = sleep(HOMECOMING_LOOK) => {}
+                () = sleep(REJOIN_INTERVAL) => {}
             }
         }
     }
 
     /// Returns whether the announcement was committed. An earlier departure has then been applied, or never will be.
     async fn join(&self, has_failed: &mut bool) -> bool {
-        let Some(join) = join_of(self.router.me(), &*self.membership) else { return false };
+        let Some(join) = join_command(self.router.me(), &*self.membership) else { return false };
         let joined = self.proposals.propose(&join, PROPOSE_DEADLINE).await;
         match &joined {
             // Retried every second, so only the first failure is a warning.
-            Err(error) if *has_failed => tracing::debug!(%error, "nor now"),
+            Err(error) if *has_failed => {
+                tracing::debug!(%error, "still cannot announce this node's return")
+            }
             Err(error) => tracing::warn!(%error, "cannot announce this node's return yet"),
             Ok(_) => {}
         }

@@ -127,7 +127,7 @@ async fn three_nodes_find_each_other_through_one() {
 }
 
 #[tokio::test]
-async fn what_changes_is_told() {
+async fn changed_facts_reach_peers() {
     let first = start("a", 1, &[]).await;
     let second = start("b", 1, &[first.address()]).await;
     let mut told = Facts { zone: Some("z".into()), map_version: 2, ..facts("b") };
@@ -147,7 +147,7 @@ async fn what_changes_is_told() {
 }
 
 #[tokio::test]
-async fn whoever_leaves_is_gone_at_once() {
+async fn a_departure_is_seen_at_once() {
     let first = start("a", 1, &[]).await;
     let second = start("b", 1, &[first.address()]).await;
     until(&first, |peers| alive(peers) == ["a", "b"]).await;
@@ -164,7 +164,7 @@ async fn whoever_leaves_is_gone_at_once() {
 }
 
 #[tokio::test]
-async fn strangers_are_counted_and_change_nothing() {
+async fn foreign_packets_are_counted_and_ignored() {
     let with = |node: &str, keys, join: &[SocketAddr]| GossipConfig {
         keys: Some(keys),
         ..config(node, 1, join)
@@ -241,7 +241,7 @@ async fn keys_are_replaced_while_nodes_run() {
 }
 
 #[tokio::test]
-async fn the_earlier_of_two_nodes_with_one_name_learns_it() {
+async fn the_earlier_of_two_nodes_with_one_name_is_superseded() {
     let first = start("a", 1, &[]).await;
     let witness = start("b", 1, &[first.address()]).await;
     let second = start("a", 2, &[witness.address()]).await;
@@ -276,7 +276,7 @@ impl Resolve for Names {
 }
 
 #[tokio::test]
-async fn names_are_resolved_until_somebody_is_found() {
+async fn seeds_are_resolved_until_a_peer_is_found() {
     let first = start("a", 1, &[]).await;
     let names = Arc::new(Names::default());
     let join = |node: &str, seed: &str| {
@@ -321,7 +321,7 @@ async fn two_halves_find_each_other() {
 }
 
 #[tokio::test]
-async fn a_node_with_much_to_say_is_heard() {
+async fn facts_larger_than_a_message_arrive() {
     let first = start("a", 1, &[]).await;
     // This is more than fits into several messages of the largest size.
     let sizes = (0..65_536u32).map(|shard| {
@@ -341,7 +341,7 @@ async fn a_node_with_much_to_say_is_heard() {
 }
 
 #[tokio::test]
-async fn what_cannot_work_is_refused_at_the_start() {
+async fn invalid_settings_are_refused_at_the_start() {
     let refused = async |config: GossipConfig, facts: Facts| {
         Membership::start(config, facts).await.map(|_| ()).unwrap_err()
     };
@@ -373,7 +373,7 @@ async fn what_cannot_work_is_refused_at_the_start() {
 }
 
 #[tokio::test]
-async fn nodes_of_both_families_gossip() {
+async fn ipv4_and_ipv6_nodes_gossip() {
     let any: SocketAddr = (Ipv6Addr::UNSPECIFIED, 0).into();
     let over_both = |node: &str, join: &[SocketAddr]| GossipConfig {
         listen: any,

@@ -191,7 +191,7 @@ impl Running {
 }
 
 #[tokio::test]
-async fn who_has_the_key_is_heard() {
+async fn calls_with_the_key_are_accepted() {
     let node = Running::start(&config("callee")).await;
     assert_eq!(node.call(&config("caller"), "callee").await.unwrap(), b"hello");
     let seen = node.callee.seen.lock().unwrap();
@@ -205,7 +205,7 @@ async fn who_has_the_key_is_heard() {
 }
 
 #[tokio::test]
-async fn who_does_not_belong_here_is_refused_and_counted() {
+async fn foreign_calls_are_refused_and_counted() {
     let node = Running::start(&config("callee")).await;
     let caller = config("caller");
     let late = |late_ms: i64| -> PeersConfig {
@@ -238,7 +238,7 @@ async fn who_does_not_belong_here_is_refused_and_counted() {
 }
 
 #[tokio::test]
-async fn what_was_heard_once_is_not_heard_again() {
+async fn replayed_calls_are_refused() {
     let node = Running::start(&config("callee")).await;
     node.call(&config("caller"), "callee").await.unwrap();
     let metadata = node.callee.seen.lock().unwrap()[0].1.clone();
@@ -318,7 +318,7 @@ impl Authority {
 }
 
 #[tokio::test]
-async fn with_certificates_both_sides_have_one() {
+async fn tls_requires_certificates_on_both_sides() {
     let (ours, theirs) = (Authority::new(), Authority::new());
     let of = |tls: Option<PeerTls>| PeersConfig { tls, ..config("caller") };
     let callee = PeersConfig { tls: Some(ours.certify("node.test", &ours)), ..config("callee") };
@@ -347,7 +347,7 @@ async fn with_certificates_both_sides_have_one() {
 }
 
 #[tokio::test]
-async fn failures_say_what_they_are() {
+async fn failures_are_classified() {
     let node = Running::start(&config("callee")).await;
     let peers = Peers::new(&config("caller")).unwrap();
     let call = |kind: &'static str, node: RaftNode, deadline: Duration| {
@@ -376,7 +376,7 @@ async fn free_address() -> String {
 }
 
 #[tokio::test]
-async fn a_node_is_called_where_it_is_now() {
+async fn a_node_is_called_at_its_current_address() {
     let node = Running::start(&config("callee")).await;
     let peers = Peers::new(&config("caller")).unwrap();
     let before = RaftNode { address: free_address().await, ..node.node() };

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::placement::{
-    Input, Node, OVERLOAD_PERCENT, Plan, Reason, SHARD_OVERHEAD, Shard, State, rebalance, repair,
+    Input, Node, NodeState, OVERLOAD_PERCENT, Plan, Reason, SHARD_OVERHEAD, Shard, rebalance,
+    repair,
 };
 use proptest::prelude::*;
 
@@ -13,7 +14,7 @@ fn name(number: usize) -> NodeName {
 }
 
 fn node(zone: Option<&str>) -> Node {
-    Node { state: State::Active, capacity: 100, zone: zone.map(str::to_owned) }
+    Node { state: NodeState::Active, capacity: 100, zone: zone.map(str::to_owned) }
 }
 
 fn cluster(nodes: usize, sizes: &[u64], copies: usize) -> Input {
@@ -56,7 +57,7 @@ fn largest(input: &Input) -> u64 {
 /// more.
 fn bound(input: &Input, of: &NodeName) -> u64 {
     let capacity = |node: &Node| u64::from(node.capacity);
-    let takes = |node: &&Node| matches!(node.state, State::Active | State::Full);
+    let takes = |node: &&Node| matches!(node.state, NodeState::Active | NodeState::Full);
     let all: u64 = input.nodes.values().filter(takes).map(capacity).sum();
     let copies = input.copies.min(input.nodes.values().filter(takes).count()) as u64;
     let total: u64 = input.shards.iter().map(|shard| shard.bytes + SHARD_OVERHEAD).sum();
@@ -88,7 +89,7 @@ fn assert_whole(input: &Input) {
     let takes: BTreeSet<&NodeName> = input
         .nodes
         .iter()
-        .filter(|(_, node)| matches!(node.state, State::Active | State::Full))
+        .filter(|(_, node)| matches!(node.state, NodeState::Active | NodeState::Full))
         .map(|(name, _)| name)
         .collect();
     for (number, shard) in input.shards.iter().enumerate() {
@@ -138,7 +139,7 @@ proptest! {
     ) {
         let mut input = placed(cluster(nodes, &sizes, copies));
         let before = input.clone();
-        input.nodes.get_mut(&name(lost)).unwrap().state = State::Dead;
+        input.nodes.get_mut(&name(lost)).unwrap().state = NodeState::Dead;
         let plan = repair(&input);
         for change in &plan.changes {
             let shard = &before.shards[change.shard.0 as usize];
@@ -213,11 +214,11 @@ proptest! {
 }
 
 #[test]
-fn who_leaves_hands_everything_over_and_who_is_full_takes_nothing() {
+fn leaving_nodes_hand_over_all_shards_and_full_nodes_take_none() {
     let mut input = placed(cluster(4, &[1 << 20; 40], 2));
     let before = loads(&input)[&name(1)];
-    input.nodes.get_mut(&name(0)).unwrap().state = State::Leaving;
-    input.nodes.get_mut(&name(1)).unwrap().state = State::Full;
+    input.nodes.get_mut(&name(0)).unwrap().state = NodeState::Leaving;
+    input.nodes.get_mut(&name(1)).unwrap().state = NodeState::Full;
     let plan = repair(&input);
     assert!(plan.changes.iter().all(|change| change.reason == Reason::Leaving), "{plan:?}");
     assert!(plan.changes.iter().all(|change| !change.copied_to.contains(&name(1))));
@@ -228,14 +229,14 @@ fn who_leaves_hands_everything_over_and_who_is_full_takes_nothing() {
 }
 
 #[test]
-fn without_anyone_to_hold_it_a_shard_has_no_home() {
+fn a_shard_is_unplaced_without_an_active_node() {
     let mut input = cluster(2, &[1, 2], 1);
     for node in input.nodes.values_mut() {
-        node.state = State::Dead;
+        node.state = NodeState::Dead;
     }
     assert_eq!(repair(&input).homeless, [ShardId(0), ShardId(1)]);
     // A leaving node keeps a shard that no other node can take.
-    input.nodes.get_mut(&name(0)).unwrap().state = State::Leaving;
+    input.nodes.get_mut(&name(0)).unwrap().state = NodeState::Leaving;
     input.shards[0].owner = Some(name(0));
     let plan = repair(&input);
     assert_eq!((plan.homeless, plan.changes.len()), (vec![ShardId(1)], 0));
@@ -257,7 +258,7 @@ fn a_pin_holds() {
     }
     assert_eq!(rebalance(&input), Plan::default());
     // It does not hold if the node is gone.
-    input.nodes.get_mut(&name(2)).unwrap().state = State::Dead;
+    input.nodes.get_mut(&name(2)).unwrap().state = NodeState::Dead;
     let plan = repair(&input);
     assert_eq!(plan.changes.len(), 12);
     assert!(plan.changes.iter().all(|change| change.reason == Reason::Lost));

@@ -55,7 +55,7 @@ fn commands() -> impl Strategy<Value = Command> {
 
 proptest! {
     #[test]
-    fn no_commands_break_it(commands in prop::collection::vec(commands(), 1..200)) {
+    fn no_command_breaks_an_invariant(commands in prop::collection::vec(commands(), 1..200)) {
         let mut map = map();
         let mut again = map.clone();
         for command in commands {
@@ -81,7 +81,7 @@ proptest! {
 }
 
 #[test]
-fn who_comes_too_late_changes_nothing() {
+fn a_command_with_a_stale_epoch_changes_nothing() {
     let mut map = map();
     assert_eq!(map.apply(assign(0, 0, 0, &[])), [Ok(())]);
     assert_eq!(map.apply(assign(0, 1, 1, &[2])), [Ok(())]);
@@ -93,7 +93,7 @@ fn who_comes_too_late_changes_nothing() {
 }
 
 #[test]
-fn new_replicas_are_no_new_owner() {
+fn changing_replicas_keeps_the_epoch() {
     let mut map = map();
     map.apply(assign(0, 0, 0, &[]));
     assert_eq!(map.apply(assign(0, 1, 0, &[2, 1])), [Ok(())]);
@@ -136,7 +136,7 @@ fn a_shard_moves_under_a_new_epoch() {
 }
 
 #[test]
-fn members_go_when_they_own_nothing() {
+fn only_members_without_shards_are_removed() {
     let mut map = map();
     map.apply(assign(0, 0, 0, &[1]));
     map.apply(Command::Pin { shard: ShardId(1), node: Some(name(1)) });
@@ -153,7 +153,7 @@ fn members_go_when_they_own_nothing() {
 }
 
 #[test]
-fn a_map_that_is_made_anew_is_newer_than_all_before_and_above_all_epochs() {
+fn a_recreated_map_has_a_higher_version_and_higher_epochs() {
     let mut map = map();
     for (shard, owner) in [(0, 0), (1, 1)] {
         assert_eq!(map.apply(assign(shard, 0, owner, &[])), [Ok(())]);
@@ -161,7 +161,7 @@ fn a_map_that_is_made_anew_is_newer_than_all_before_and_above_all_epochs() {
     let begin = Command::BeginMove { shard: ShardId(1), seen: Epoch(1), to: name(0) };
     assert_eq!(map.apply(begin), [Ok(())]);
     let known = BTreeMap::from([(ShardId(1), Epoch(7)), (ShardId(2), Epoch(5))]);
-    let anew = map.clone().made_anew(1, &known);
+    let anew = map.clone().recreated(1, &known);
     assert_eq!((anew.incarnation(), map.incarnation()), (1, 0));
     assert!(anew.version() > map.version() && anew.broken_invariant().is_none());
     assert_eq!((anew.members(), anew.cluster()), (map.members(), map.cluster()));
@@ -177,7 +177,7 @@ fn a_map_that_is_made_anew_is_newer_than_all_before_and_above_all_epochs() {
     assert!(anew.apply(assign(2, 5, 0, &[])).iter().all(Result::is_err));
     assert_eq!(anew.apply(assign(2, epoch.0, 0, &[])), [Ok(())]);
     assert_eq!(anew.shard(ShardId(2)).unwrap().epoch, epoch.next());
-    assert!(anew.clone().made_anew(2, &BTreeMap::new()).version() > anew.version());
+    assert!(anew.clone().recreated(2, &BTreeMap::new()).version() > anew.version());
 }
 
 #[test]

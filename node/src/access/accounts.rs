@@ -15,17 +15,17 @@ use super::readers::may_find;
 
 /// Visible accounts, cached for the last callers.
 #[derive(Default)]
-pub struct VisibleAccounts(PerCaller<Basis, Arc<HashSet<RepositoryId>>>);
+pub struct VisibleAccounts(PerCaller<CacheInputs, Arc<HashSet<RepositoryId>>>);
 
 /// Everything besides the caller that the result depends on.
-struct Basis {
+struct CacheInputs {
     policies: Arc<PolicyEvaluator>,
     readers: Option<Arc<Readers>>,
     /// The repositories that contain the tenant's account documents.
     of_tenant: Arc<HashSet<RepositoryId>>,
 }
 
-impl PartialEq for Basis {
+impl PartialEq for CacheInputs {
     fn eq(&self, other: &Self) -> bool {
         let readers = |basis: &Self| basis.readers.as_ref().map(Arc::as_ptr);
         Arc::ptr_eq(&self.policies, &other.policies)
@@ -43,7 +43,7 @@ impl VisibleAccounts {
         of_tenant: Visible,
     ) -> Visible {
         let Visible::Only(of_tenant) = of_tenant else { return Visible::Only(Arc::default()) };
-        let basis = Basis { policies, readers, of_tenant };
+        let basis = CacheInputs { policies, readers, of_tenant };
         Visible::Only(self.0.get(caller, basis, |caller, basis| {
             let mut visible = find(basis, caller);
             if !visible.is_empty() {
@@ -54,7 +54,10 @@ impl VisibleAccounts {
     }
 }
 
-fn find(Basis { policies, readers, .. }: &Basis, caller: &Caller) -> HashSet<RepositoryId> {
+fn find(
+    CacheInputs { policies, readers, .. }: &CacheInputs,
+    caller: &Caller,
+) -> HashSet<RepositoryId> {
     let Some(readers) = readers.as_deref() else { return HashSet::new() };
     let may_find = |id| may_find(Some(readers), caller, id);
     let sources = readers.accounts.iter().filter(|source| source.tenant == caller.tenant);

@@ -17,26 +17,26 @@ const SETTLES_IN: Duration = Duration::from_secs(2);
 /// Caches the administrator token. A changed file takes effect at the next request.
 pub struct AdministratorFile {
     path: PathBuf,
-    known: Mutex<Known>,
+    known: Mutex<CachedToken>,
 }
 
-struct Known {
+struct CachedToken {
     token: Option<AdministratorToken>,
     /// The version of the file that `token` was read from; `None` if the file was too young to tell
     /// versions apart.
-    file: Option<Version>,
+    file: Option<FileVersion>,
 }
 
 /// Metadata that differs between versions of a file.
 #[derive(PartialEq, Eq)]
-struct Version {
+struct FileVersion {
     inode: u64,
     length: u64,
     seconds: i64,
     nanoseconds: i64,
 }
 
-impl Version {
+impl FileVersion {
     fn of(file: &Metadata) -> Option<Self> {
         let (seconds, nanoseconds) = (file.ctime(), file.ctime_nsec());
         let changed = Duration::new(seconds.try_into().ok()?, nanoseconds.try_into().ok()?);
@@ -50,19 +50,19 @@ impl AdministratorFile {
     pub fn open(path: &str) -> Result<Self, AccessError> {
         let path = PathBuf::from(path);
         let token = Some(read(&path)?);
-        Ok(Self { path, known: Mutex::new(Known { token, file: None }) })
+        Ok(Self { path, known: Mutex::new(CachedToken { token, file: None }) })
     }
 
     /// Returns the current token of the file; `None` if it has no valid one.
     pub fn token(&self) -> Option<AdministratorToken> {
         let mut known = self.known.lock();
-        let file = fs::metadata(&self.path).ok().as_ref().and_then(Version::of);
+        let file = fs::metadata(&self.path).ok().as_ref().and_then(FileVersion::of);
         if file.is_none() || file != known.file {
             let token = read(&self.path);
             if let (Err(error), Some(_)) = (&token, &known.token) {
                 tracing::error!(%error, "there is no administrator token any more");
             }
-            *known = Known { token: token.ok(), file };
+            *known = CachedToken { token: token.ok(), file };
         }
         known.token.clone()
     }

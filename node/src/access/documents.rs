@@ -19,7 +19,7 @@ const COMMENT: &str = "Cedar Agent API: ";
 const ATTEMPTS: usize = 10;
 
 /// Returns whether the version may be followed by others that belong to the same change.
-pub fn is_of_many(version: &PolicyVersion) -> bool {
+pub fn may_be_incomplete(version: &PolicyVersion) -> bool {
     version.comment.starts_with(COMMENT)
 }
 

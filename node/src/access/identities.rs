@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::credential::{
-    FolderDocuments, IdentityStore, KeyFile, Places, SealedDocuments, VaultLogin, VaultSettings,
+    FolderDocuments, IdentityStore, KeyFile, SealedDocuments, SecretStores, VaultLogin,
+    VaultSettings,
 };
 use aeterna_access::token::Secret;
 use aeterna_repo::cold_storage::{ColdCredentials, ColdStorage};
@@ -39,7 +40,7 @@ pub fn remotes(
         None => Box::new(FolderDocuments::new(config.data.join("credentials"))),
     };
     let mut remotes = RemoteAccess::default();
-    let places = Places::new(vault(config)?);
+    let places = SecretStores::new(vault(config)?);
     remotes.identities = Some(Arc::new(IdentityStore::new(documents, keys, places)));
     remotes.public_only = !config.allow_private_addresses;
     remotes.documents = Some(issues);

@@ -13,7 +13,7 @@ use crate::config::Config;
 /// Period over which a rate is averaged. After a pause, a burst of as many requests is allowed.
 const AVERAGED_OVER: Duration = Duration::from_secs(10);
 /// Number of principals and tenants to remember, besides those with requests in progress.
-const MAX_REMEMBERED: usize = 10_000;
+const MAX_ENTRIES: usize = 10_000;
 
 pub struct Limits {
     principal: Allowance,
@@ -53,13 +53,13 @@ pub struct InProgress {
 pub struct Exceeded {
     /// Whether the limit is the tenant's.
     of_tenant: bool,
-    kind: Kind,
+    kind: LimitKind,
     limit: u64,
     pub retry_after: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum LimitKind {
     Rate,
     Concurrency,
 }
@@ -98,7 +98,7 @@ impl Limits {
                 usage.check(*allowance, now).map_err(exceeded)?;
             }
         }
-        forget(&mut used, now);
+        evict(&mut used, now);
         let counted = consumers.map(|(consumer, allowance)| {
             let usage = used.entry(consumer).or_insert_with(|| Usage::new(now));
             usage.even_until = usage.even_until.max(now) + allowance.interval();
@@ -109,11 +109,11 @@ impl Limits {
 }
 
 /// Removes entries if there are too many, first those whose removal changes nothing.
-fn forget(used: &mut HashMap<Consumer, Usage>, now: Instant) {
+fn evict(used: &mut HashMap<Consumer, Usage>, now: Instant) {
     let is_full = |used: &HashMap<Consumer, Usage>| {
         // Compare with the capacity, too. Otherwise each request would scan the map while many
         // requests are in progress.
-        used.len() >= MAX_REMEMBERED && used.len() == used.capacity()
+        used.len() >= MAX_ENTRIES && used.len() == used.capacity()
     };
     if is_full(used) {
         used.retain(|_, usage| usage.even_until > now || usage.in_progress() > 0);
@@ -144,14 +144,16 @@ impl Usage {
 
     /// Checks whether another request is allowed. Returns the exceeded limit and the time to wait
     /// otherwise.
-    fn check(&self, allowance: Allowance, now: Instant) -> Result<(), (Kind, u64, Duration)> {
+    fn check(&self, allowance: Allowance, now: Instant) -> Result<(), (LimitKind, u64, Duration)> {
         let Allowance { per_second, concurrent } = allowance;
         if concurrent > 0 && self.in_progress() >= concurrent {
-            return Err((Kind::Concurrency, concurrent, Duration::from_secs(1)));
+            return Err((LimitKind::Concurrency, concurrent, Duration::from_secs(1)));
         }
         let ahead = self.even_until.saturating_duration_since(now) + allowance.interval();
         match ahead.checked_sub(AVERAGED_OVER) {
-            Some(wait) if per_second > 0 && !wait.is_zero() => Err((Kind::Rate, per_second, wait)),
+            Some(wait) if per_second > 0 && !wait.is_zero() => {
+                Err((LimitKind::Rate, per_second, wait))
+            }
             _ => Ok(()),
         }
     }
@@ -160,8 +162,8 @@ impl Usage {
 impl Exceeded {
     pub fn code(&self) -> &'static str {
         match self.kind {
-            Kind::Rate => "rate-limit-exceeded",
-            Kind::Concurrency => "concurrency-limit-exceeded",
+            LimitKind::Rate => "rate-limit-exceeded",
+            LimitKind::Concurrency => "concurrency-limit-exceeded",
         }
     }
 }
@@ -172,12 +174,12 @@ impl fmt::Display for Exceeded {
             if self.of_tenant { ("your tenant", "tenant") } else { ("you", "principal") };
         let limit = self.limit;
         match self.kind {
-            Kind::Rate => write!(
+            LimitKind::Rate => write!(
                 f,
                 "{who} may send {limit} requests per second on average \
                  (`access.{whose}_requests_per_second`); slow down, and try again after `Retry-After`"
             ),
-            Kind::Concurrency => write!(
+            LimitKind::Concurrency => write!(
                 f,
                 "{who} may have {limit} requests in progress at once \
                  (`access.{whose}_concurrent_requests`); wait for one to end, and try again"
@@ -268,10 +270,10 @@ mod tests {
         let limits = limits((1, 1), (0, 0));
         let now = Instant::now();
         let busy = limits.begin(&caller("acme", "busy"), now).unwrap();
-        for number in 0..3 * MAX_REMEMBERED {
+        for number in 0..3 * MAX_ENTRIES {
             limits.begin(&caller("acme", &number.to_string()), now).unwrap();
         }
-        assert!(limits.used.lock().unwrap().len() < 2 * MAX_REMEMBERED);
+        assert!(limits.used.lock().len() < 2 * MAX_ENTRIES);
         assert!(limits.begin(&caller("acme", "busy"), now).is_err(), "what runs is remembered");
         drop(busy);
     }

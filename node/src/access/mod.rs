@@ -5,12 +5,12 @@
 
 mod accounts;
 mod administrator;
+mod credential_cache;
 mod documents;
 pub mod identities;
 mod limits;
 mod policies;
 mod readers;
-mod remembered;
 mod replay;
 mod sessions;
 mod settings;
@@ -32,12 +32,12 @@ use aeterna_repo::collection::{ACCOUNTS, ISSUES, collection};
 use time::OffsetDateTime;
 
 use self::accounts::VisibleAccounts;
+use self::credential_cache::CredentialCache;
 use self::limits::Limits;
 pub use self::limits::{Exceeded, InProgress};
 use self::policies::Policies;
 pub use self::policies::{PolicyChange, PolicyChangeError};
 use self::readers::{ForgeReaders, may_find};
-use self::remembered::Remembered;
 pub use self::replay::Preview;
 pub use self::settings::AccessError;
 pub use self::sign_in::SignInFailure;
@@ -63,7 +63,7 @@ struct Control {
     visible_accounts: VisibleAccounts,
     limits: Limits,
     /// Callers of browser sessions, by the hash of their cookie.
-    sessions: Remembered<Digest, Caller>,
+    sessions: CredentialCache<Digest, Caller>,
     /// Days to keep audit records; 0 keeps them forever.
     audit_days: u64,
 }

@@ -12,15 +12,15 @@ use aeterna_repo::catalog::{Catalog, CatalogError, PolicyVersion};
 use parking_lot::{Mutex, RwLock};
 
 use super::Access;
-use super::documents::is_of_many;
+use super::documents::may_be_incomplete;
 
 /// Interval at which newer policies are looked for.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Time without further versions after which a series of changes counts as complete.
 const SETTLES_IN: Duration = Duration::from_secs(2);
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
-pub enum Source {
+pub enum PolicySource {
     /// The catalog. Until someone stores policies there, the built-in ones apply.
     Catalog,
     /// A file, or a folder with `*.cedar` files.
@@ -28,7 +28,7 @@ pub enum Source {
 }
 
 pub struct Policies {
-    source: Source,
+    source: PolicySource,
     now: RwLock<Arc<PolicyEvaluator>>,
     /// Version in the catalog; 0 for the built-in policies.
     version: Mutex<u64>,
@@ -78,7 +78,7 @@ pub enum LoadError {
 }
 
 impl Policies {
-    pub async fn load(source: Source, catalog: &Catalog) -> Result<Self, LoadError> {
+    pub async fn load(source: PolicySource, catalog: &Catalog) -> Result<Self, LoadError> {
         let (version, documents) = read(&source, catalog, None).await?;
         let now = RwLock::new(Arc::new(evaluator(documents.as_ref())?));
         let unsettled = Mutex::new((version, Instant::now()));
@@ -91,12 +91,12 @@ impl Policies {
 
     /// Returns the version in force; 0 for the built-in policies, `None` for those from files.
     pub fn version(&self) -> Option<u64> {
-        matches!(self.source, Source::Catalog).then(|| *self.version.lock())
+        matches!(self.source, PolicySource::Catalog).then(|| *self.version.lock())
     }
 
     fn set(&self, version: u64, policies: Arc<PolicyEvaluator>) {
         let mut known = self.version.lock();
-        if matches!(self.source, Source::Path(_)) || version >= *known {
+        if matches!(self.source, PolicySource::Path(_)) || version >= *known {
             *known = version;
             *self.now.write() = policies;
         }
@@ -129,7 +129,7 @@ impl Policies {
     /// Returns whether a version is final, and not part of a series of changes that is still going
     /// on.
     fn has_settled(&self, newest: &PolicyVersion) -> bool {
-        if !is_of_many(newest) {
+        if !may_be_incomplete(newest) {
             return true;
         }
         let mut unsettled = self.unsettled.lock();
@@ -147,16 +147,16 @@ fn evaluator(documents: Option<&BTreeMap<String, String>>) -> Result<PolicyEvalu
 /// Returns the documents of a version, or of the newest, and its number. `None` stands for the
 /// built-in policies.
 async fn read(
-    source: &Source,
+    source: &PolicySource,
     catalog: &Catalog,
     version: Option<u64>,
 ) -> Result<(u64, Option<BTreeMap<String, String>>), LoadError> {
     match source {
-        Source::Catalog => {
+        PolicySource::Catalog => {
             let newest = catalog.policies(version).await?;
             Ok(newest.map_or((0, None), |set| (set.version.version, Some(set.documents))))
         }
-        Source::Path(path) => Ok((0, Some(files(path)?))),
+        PolicySource::Path(path) => Ok((0, Some(files(path)?))),
     }
 }
 
@@ -196,7 +196,7 @@ impl Access {
         let Some(control) = &self.control else { return };
         let mut told = String::new();
         loop {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             let refreshed = match control.policies.refresh(self.manager.catalog()).await {
                 Ok(()) => {
                     control.readers.refresh(self.manager.catalog()).await.map_err(LoadError::from)
@@ -250,8 +250,8 @@ impl Access {
     pub(super) fn stored_policies(&self) -> Result<&Policies, PolicyChangeError> {
         let control = self.control.as_ref().ok_or(PolicyChangeError::Off)?;
         match &control.policies.source {
-            Source::Catalog => Ok(&control.policies),
-            Source::Path(path) => Err(PolicyChangeError::FromFiles(path.clone())),
+            PolicySource::Catalog => Ok(&control.policies),
+            PolicySource::Path(path) => Err(PolicyChangeError::FromFiles(path.clone())),
         }
     }
 

@@ -7,9 +7,9 @@ use aeterna_index::RepositoryId;
 use aeterna_repo::catalog::{Catalog, CatalogError, Readers, ReadersVersion};
 use parking_lot::RwLock;
 
-pub struct ForgeReaders(RwLock<State>);
+pub struct ForgeReaders(RwLock<VersionedReaders>);
 
-struct State {
+struct VersionedReaders {
     version: Option<ReadersVersion>,
     /// `None` if no forge restricts access.
     now: Option<Arc<Readers>>,
@@ -17,7 +17,7 @@ struct State {
 
 impl ForgeReaders {
     pub async fn load(catalog: &Catalog) -> Result<Self, CatalogError> {
-        let loaded = Self(RwLock::new(State { version: None, now: None }));
+        let loaded = Self(RwLock::new(VersionedReaders { version: None, now: None }));
         loaded.refresh(catalog).await?;
         Ok(loaded)
     }
@@ -46,7 +46,7 @@ impl ForgeReaders {
             Some(_) => Some(Arc::new(catalog.readers().await?)),
             None => None,
         };
-        *self.0.write() = State { version, now };
+        *self.0.write() = VersionedReaders { version, now };
         Ok(())
     }
 }
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_readers_find_what_a_forge_keeps_from_others() {
+    fn only_readers_find_restricted_repositories() {
         let [shown, kept, new] = [1, 2, 3].map(|number| RepositoryId(Uuid::from_u128(number)));
         let readers = Readers {
             by_forge: true,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use aeterna_access::action::ResourceKind;
-use aeterna_access::audit::{AuditEvent, Chain, Standing};
+use aeterna_access::audit::{AuditEvent, Chain, Entitlements};
 use aeterna_access::policy::{
     PermissionChange, PolicyError, PolicyEvaluator, RequestAttributes, Resource, host_of,
 };
@@ -19,7 +19,7 @@ use super::Access;
 use super::policies::PolicyChangeError;
 use super::visible::attributes_of;
 
-const LOOK_BACK: time::Duration = time::Duration::DAY;
+const REPLAY_PERIOD: time::Duration = time::Duration::DAY;
 /// Limit of records, divided equally among the tenants; the newest ones are used.
 const MAX_RECORDS: u64 = 20_000;
 const PAGE: u32 = 1_000;
@@ -27,7 +27,7 @@ const PAGE: u32 = 1_000;
 pub struct Preview {
     pub permissions: Vec<PermissionChange>,
     /// Past decisions with a different result, the most frequent first.
-    pub decisions: Vec<Replayed>,
+    pub decisions: Vec<ChangedDecision>,
     /// Number of decisions that were repeated.
     pub compared: u64,
     /// Number of decisions that could not be repeated, as their subject no longer exists.
@@ -36,7 +36,7 @@ pub struct Preview {
 
 /// A decision with a different result.
 #[derive(Debug)]
-pub struct Replayed {
+pub struct ChangedDecision {
     /// The last event of this kind.
     pub event: AuditEvent,
     pub times: u64,
@@ -83,10 +83,10 @@ impl Access {
         if caller.sign_in != SignIn::AdministratorToken {
             chains.retain(|tenant, _| *tenant == caller.tenant);
         }
-        let since = OffsetDateTime::now_utc() - LOOK_BACK;
+        let since = OffsetDateTime::now_utc() - REPLAY_PERIOD;
         let (mut known, mut skipped) = (Vec::new(), 0);
         for (event, times) in events(catalog, &chains, since).await? {
-            match parts_of(catalog, &event).await? {
+            match reconstruct(catalog, &event).await? {
                 Some((by, action, subject)) => known.push((event, times, by, action, subject)),
                 None => skipped += times,
             }
@@ -100,7 +100,7 @@ impl Access {
                 let decide =
                     |policies: &PolicyEvaluator| policies.decide(&by, action, &resource).allowed;
                 let allowed = decide(&others);
-                (allowed != decide(&policies)).then_some(Replayed { event, times, allowed })
+                (allowed != decide(&policies)).then_some(ChangedDecision { event, times, allowed })
             });
             let mut decisions: Vec<_> = again.collect();
             decisions.sort_by_key(|one| Reverse((one.times, one.event.at)));
@@ -147,7 +147,7 @@ async fn events(
 /// Returns everything in an event that can influence the decision.
 fn kind_of(event: &AuditEvent) -> [String; 6] {
     let AuditEvent { tenant, principal, sign_in, action, resource, detail, .. } = event;
-    let standing = event.caller().map(|caller| Standing::from(&caller).to_string());
+    let standing = event.caller().map(|caller| Entitlements::from(&caller).to_string());
     // Decisions about a tenant or the cluster do not depend on their names.
     let of_all = action.parse().is_ok_and(|action: Action| {
         matches!(action.resource(), ResourceKind::Tenant | ResourceKind::Cluster)
@@ -158,7 +158,7 @@ fn kind_of(event: &AuditEvent) -> [String; 6] {
 }
 
 /// Reconstructs the caller, the action and its subject, if the subject still exists.
-async fn parts_of(
+async fn reconstruct(
     catalog: &Catalog,
     event: &AuditEvent,
 ) -> Result<Option<(Caller, Action, Subject)>, CatalogError> {

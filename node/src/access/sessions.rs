@@ -69,7 +69,9 @@ impl Access {
                 control.sessions.forget(&hash);
                 return Err(SignInFailure::Invalid);
             }
-            Err(error) => control.sessions.recall(&hash).ok_or_else(|| unavailable(&error))?,
+            Err(error) => {
+                control.sessions.get_during_outage(&hash).ok_or_else(|| unavailable(&error))?
+            }
         };
         Ok(Arc::new(caller.in_request(request_id)))
     }

@@ -11,10 +11,10 @@ use aeterna_repo::RepoManager;
 
 use super::accounts::VisibleAccounts;
 use super::administrator::AdministratorFile;
+use super::credential_cache::CredentialCache;
 use super::limits::Limits;
-use super::policies::{LoadError, Policies, Source};
+use super::policies::{LoadError, Policies, PolicySource};
 use super::readers::ForgeReaders;
-use super::remembered::Remembered;
 use super::sign_in::SignInMethods;
 use super::visible::VisibleSets;
 use super::{Access, Control};
@@ -54,8 +54,8 @@ impl Access {
             config.administrator_token_file.0.as_deref().map(AdministratorFile::open);
         let methods = SignInMethods::new(administrator.transpose()?, provider(config)?);
         let source = match &config.policies.0 {
-            Some(path) => Source::Path(PathBuf::from(path)),
-            None => Source::Catalog,
+            Some(path) => PolicySource::Path(PathBuf::from(path)),
+            None => PolicySource::Catalog,
         };
         let policies = Policies::load(source, manager.catalog()).await?;
         for warning in policies.now().warnings() {
@@ -76,7 +76,7 @@ impl Access {
             visible: VisibleSets::new(cache),
             visible_accounts: VisibleAccounts::default(),
             limits: Limits::new(config),
-            sessions: Remembered::default(),
+            sessions: CredentialCache::default(),
             audit_days: config.audit_days,
         };
         Ok(Arc::new(Self { manager, control: Some(control) }))

@@ -15,13 +15,13 @@ use uuid::Uuid;
 
 use super::Access;
 use super::administrator::AdministratorFile;
-use super::remembered::{CONFIRMED_FOR, Remembered};
+use super::credential_cache::{CONFIRMED_FOR, CredentialCache};
 use super::sessions::SESSION_PREFIX;
 
 pub struct SignInMethods {
     pub administrator: Option<AdministratorFile>,
     pub provider: Option<Provider>,
-    remembered: Remembered<Uuid, TokenRecord>,
+    remembered: CredentialCache<Uuid, TokenRecord>,
 }
 
 /// Reasons why a request has no caller. Clients do not learn why a token is invalid; the log has
@@ -39,7 +39,7 @@ pub enum SignInFailure {
 
 impl SignInMethods {
     pub fn new(administrator: Option<AdministratorFile>, provider: Option<Provider>) -> Self {
-        Self { administrator, provider, remembered: Remembered::default() }
+        Self { administrator, provider, remembered: CredentialCache::default() }
     }
 
     async fn sign_in(&self, catalog: &Catalog, token: &str) -> Result<Caller, SignInFailure> {
@@ -80,7 +80,7 @@ impl SignInMethods {
                 tracing::info!("an unknown API token is refused");
                 return Err(SignInFailure::Invalid);
             }
-            Err(error) => self.remembered.recall(&presented.id()).ok_or_else(|| {
+            Err(error) => self.remembered.get_during_outage(&presented.id()).ok_or_else(|| {
                 tracing::warn!(%error, "cannot verify an API token");
                 SignInFailure::Unavailable
             })?,
@@ -91,7 +91,7 @@ impl SignInMethods {
             // The request does not wait for this write.
             tokio::spawn(async move {
                 if let Err(error) = catalog.note_token_use(&record, now).await {
-                    tracing::debug!(%error, "cannot note the use of a token");
+                    tracing::debug!(%error, "cannot record the use of a token");
                 }
             });
         }

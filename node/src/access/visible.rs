@@ -19,17 +19,17 @@ use crate::api::json;
 use crate::cache::{Cache, Digester, Key, Kind, Lookup};
 
 /// How long to wait for another thread that computes the same set.
-const PATIENCE: Duration = Duration::from_secs(1);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Visible repositories, cached for the last callers in memory, and for others in Redis if it is
 /// configured.
 pub struct VisibleSets {
-    last: PerCaller<Basis, Arc<HashSet<RepositoryId>>>,
+    last: PerCaller<CacheInputs, Arc<HashSet<RepositoryId>>>,
     cache: Arc<Cache>,
 }
 
 /// Everything besides the caller that the result depends on.
-struct Basis {
+struct CacheInputs {
     policies: Arc<PolicyEvaluator>,
     readers: Option<Arc<Readers>>,
     of_tenant: Arc<HashSet<RepositoryId>>,
@@ -37,7 +37,7 @@ struct Basis {
     generations: Vec<(u32, u64)>,
 }
 
-impl PartialEq for Basis {
+impl PartialEq for CacheInputs {
     fn eq(&self, other: &Self) -> bool {
         let readers = |basis: &Self| basis.readers.as_ref().map(Arc::as_ptr);
         Arc::ptr_eq(&self.policies, &other.policies)
@@ -50,12 +50,12 @@ impl PartialEq for Basis {
 }
 
 /// The repositories on this node and their attributes.
-struct Known {
+struct LocalRepositories {
     unindexed: Arc<BTreeMap<RepositoryId, UnindexedRepository>>,
     snapshots: Vec<(u32, Arc<Snapshot>)>,
 }
 
-impl Known {
+impl LocalRepositories {
     fn now(manager: &RepoManager) -> Self {
         // The order matters: a repository that is indexed between the two reads then appears in at
         // least one of them.
@@ -82,9 +82,9 @@ impl VisibleSets {
         of_tenant: Visible,
     ) -> Visible {
         let Visible::Only(of_tenant) = of_tenant else { return Visible::Only(Arc::default()) };
-        let basis = Basis { policies, readers, of_tenant, generations: generations(manager) };
+        let basis = CacheInputs { policies, readers, of_tenant, generations: generations(manager) };
         Visible::Only(self.last.get(known_as, basis, |known_as, basis| {
-            let known = Known::now(manager);
+            let known = LocalRepositories::now(manager);
             let visible = match self.key(known_as, basis, &known) {
                 Some(key) => {
                     let mut visible = self.read_or_find(key, || find(&known, basis, caller));
@@ -107,7 +107,7 @@ impl VisibleSets {
         key: Key,
         find: impl FnOnce() -> HashSet<RepositoryId>,
     ) -> HashSet<RepositoryId> {
-        match self.cache.look_up::<Vec<u128>>(key, Instant::now() + PATIENCE, &|| true) {
+        match self.cache.look_up::<Vec<u128>>(key, Instant::now() + WAIT_TIMEOUT, &|| true) {
             Lookup::Found(ids) => {
                 ids.into_iter().map(|id| RepositoryId(Uuid::from_u128(id))).collect()
             }
@@ -122,7 +122,12 @@ impl VisibleSets {
 
     /// Returns the key in Redis, which covers all inputs of [`find`]. `None` if forges restrict
     /// access, as their permissions have no digest.
-    fn key(&self, known_as: &Caller, basis: &Basis, known: &Known) -> Option<Key> {
+    fn key(
+        &self,
+        known_as: &Caller,
+        basis: &CacheInputs,
+        known: &LocalRepositories,
+    ) -> Option<Key> {
         if !self.cache.is_shared() || basis.readers.is_some() {
             return None;
         }
@@ -144,15 +149,17 @@ fn generations(manager: &RepoManager) -> Vec<(u32, u64)> {
 }
 
 fn find(
-    Known { unindexed, snapshots }: &Known,
-    Basis { policies, readers, of_tenant, .. }: &Basis,
+    LocalRepositories { unindexed, snapshots }: &LocalRepositories,
+    CacheInputs { policies, readers, of_tenant, .. }: &CacheInputs,
     caller: &Caller,
 ) -> HashSet<RepositoryId> {
     let indexed = snapshots.iter().flat_map(|(_, snapshot)| snapshot.described());
     let all = unindexed.values().map(|one| (&one.info, &one.texts)).chain(indexed);
     let of_tenant = all.filter(|(info, _)| of_tenant.contains(&info.id));
     let shown: Vec<(RepositoryId, &RepositoryInfo, &ForgeTexts)> = of_tenant
-        .filter_map(|(info, texts)| Some((about(info, readers.as_deref())?, info, texts)))
+        .filter_map(|(info, texts)| {
+            Some((governing_repository(info, readers.as_deref())?, info, texts))
+        })
         .filter(|(about, ..)| may_find(readers.as_deref(), caller, *about))
         // On some forges, people may read a repository's code and not its issues.
         .filter(|(_, info, _)| {
@@ -173,7 +180,7 @@ fn find(
 
 /// Returns the repository whose permissions apply: for a part, the whole repository; for issues,
 /// the repository that they belong to. `None` if it is not known yet.
-fn about(info: &RepositoryInfo, readers: Option<&Readers>) -> Option<RepositoryId> {
+fn governing_repository(info: &RepositoryInfo, readers: Option<&Readers>) -> Option<RepositoryId> {
     match is_of_issues(&info.tenant) {
         true => readers?.issues.get(&info.id).copied(),
         false => Some(info.whole()),

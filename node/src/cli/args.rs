@@ -143,7 +143,7 @@ pub enum Command {
     },
     /// Print a completion script for a shell.
     #[command(
-        after_help = "The script asks this program, and that the server, for names of repositories and nodes.
+        after_help = "The script also completes names of repositories and nodes, which it gets from the server.
 
 Examples:
   aeterna completions bash > ~/.local/share/bash-completion/completions/aeterna

@@ -13,9 +13,9 @@ use super::{CommandError, Exit, storage};
 use crate::api::time_of;
 
 /// Maximum age of a daily backup, with a margin for one that starts late or takes long.
-const OLD: Duration = Duration::from_secs(36 * 3600);
+const MAX_BACKUP_AGE: Duration = Duration::from_secs(36 * 3600);
 /// Maximum age of a weekly restore drill.
-const OLD_DRILL: Duration = Duration::from_secs(8 * 24 * 3600);
+const MAX_DRILL_AGE: Duration = Duration::from_secs(8 * 24 * 3600);
 /// Name of the drill's row in the table of backups.
 const DRILL: &str = "drill";
 
@@ -26,20 +26,21 @@ pub async fn run(args: &BackupArgs) -> Result<Exit, CommandError> {
     let backups = cold.last_backups().await.map_err(|error| failed(&error))?;
     let now = SystemTime::now();
     if args.json {
-        let entry = |kind: &str, at: Option<SystemTime>| json!({"kind": kind, "at": at.map(shown)});
+        let entry =
+            |kind: &str, at: Option<SystemTime>| json!({"kind": kind, "at": at.map(format_time)});
         let made = backups.backups.iter().map(|one| entry(one.kind, one.at));
         let list: Vec<_> = made.chain(backups.drill.map(|at| entry(DRILL, Some(at)))).collect();
         writeln!(io::stdout(), "{}", json!({ "backups": list }))?;
     } else {
-        let at = |at: Option<SystemTime>| at.map_or("never".to_owned(), shown);
+        let at = |at: Option<SystemTime>| at.map_or("never".to_owned(), format_time);
         let made = backups.backups.iter().map(|one| [one.kind.to_owned(), at(one.at)]);
-        let drill = backups.drill.map(|drill| [DRILL.to_owned(), shown(drill)]);
+        let drill = backups.drill.map(|drill| [DRILL.to_owned(), format_time(drill)]);
         print_headed_table(["KIND", "LAST BACKUP"], made.chain(drill).collect())?;
     }
     Ok(if are_recent(&backups, now) { Exit::Success } else { Exit::Nothing })
 }
 
-fn shown(at: SystemTime) -> String {
+fn format_time(at: SystemTime) -> String {
     time_of(OffsetDateTime::from(at))
 }
 
@@ -47,8 +48,8 @@ fn shown(at: SystemTime) -> String {
 fn are_recent(LastBackups { backups, drill }: &LastBackups, now: SystemTime) -> bool {
     // A time in the future counts as recent, because clocks differ.
     let is_recent = |at: SystemTime, old| now.duration_since(at).unwrap_or_default() < old;
-    backups.iter().all(|one| one.at.is_some_and(|at| is_recent(at, OLD)))
-        && drill.is_none_or(|at| is_recent(at, OLD_DRILL))
+    backups.iter().all(|one| one.at.is_some_and(|at| is_recent(at, MAX_BACKUP_AGE)))
+        && drill.is_none_or(|at| is_recent(at, MAX_DRILL_AGE))
 }
 
 #[cfg(test)]
@@ -69,7 +70,7 @@ mod tests {
         assert!(are(ago(30), ago(0), None));
         assert!(!are(ago(30), ago(40), None));
         assert!(!are(None, ago(30), None));
-        assert!(are(now.checked_add(OLD), ago(0), ago(7 * 24)));
+        assert!(are(now.checked_add(MAX_BACKUP_AGE), ago(0), ago(7 * 24)));
         assert!(!are(ago(0), ago(0), ago(9 * 24)));
     }
 }

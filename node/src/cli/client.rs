@@ -288,7 +288,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_one_segment_whatever_they_hold() {
+    fn names_are_escaped_into_one_segment() {
         let client = Client::new("http://127.0.0.1:8080/below/").unwrap();
         let request =
             client.request(Method::GET, &["api", "v1", "repos", "owner/na me?#"]).build().unwrap();

@@ -22,7 +22,7 @@ pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let mut shown = String::new();
     loop {
-        let text = match ask(&client).await {
+        let text = match fetch_status(&client).await {
             Ok(status) => {
                 let text = if args.json { json_line(&status)? } else { table(&status) };
                 if !args.watch {
@@ -43,7 +43,7 @@ pub async fn status(args: &ClusterStatusArgs) -> Result<Exit, CommandError> {
     }
 }
 
-pub async fn ask(client: &Client) -> Result<ClusterStatus, ClientError> {
+pub async fn fetch_status(client: &Client) -> Result<ClusterStatus, ClientError> {
     client.json(client.request(Method::GET, &["api", "v1", "cluster"])).await
 }
 

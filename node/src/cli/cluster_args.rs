@@ -24,8 +24,8 @@ pub enum ClusterCommand {
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "With --lost, a running node does it: it checks that the named voters do not answer, restarts, and is the only voter
-until others join it. Without, run it on a stopped node, with that node's configuration; prefer a node that was a
+    after_help = "With --lost, a running node recovers the group: it checks that the named voters do not answer, restarts, and is the only voter
+until others join it. Without --lost, run it on a stopped node, with that node's configuration; prefer a node that was a
 voter. `aeterna docs cluster` describes the procedure and what can be lost.
 
 Examples:
@@ -168,8 +168,8 @@ pub struct BackupArgs {
 
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
-    /// Show when the last backups were made, and last restored by a drill. Exit status: 0 for backups within 36 hours and
-    /// no drill or one within 8 days, 1 otherwise, 2 could not be determined.
+    /// Show when the last backups were made, and last restored by a drill. Exit status: 0 for backups within 36 hours
+    /// and no drill or one within 8 days, 1 otherwise, 2 could not be determined.
     Status(BackupStatusArgs),
 }
 

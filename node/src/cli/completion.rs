@@ -20,7 +20,7 @@ const VARIABLE: &str = "AETERNA_COMPLETE";
 /// Time limit for the server, because the user is waiting at the prompt.
 const TIMEOUT: Duration = Duration::from_millis(700);
 /// Maximum number of names requested from the server.
-const MOST: &str = "500";
+const MAX_NAMES: &str = "500";
 /// zsh loads the script on first use, and expects candidates from that same call.
 const ZSH_FIRST_USE: &str = r#"
 if [ "$funcstack[1]" = "_aeterna" ]; then
@@ -63,15 +63,15 @@ fn with_names(command: Command) -> Command {
 
 fn repositories(typed: &OsStr) -> Vec<CompletionCandidate> {
     let typed = typed.to_string_lossy();
-    let mut query = vec![("limit", MOST)];
+    let mut query = vec![("limit", MAX_NAMES)];
     if !typed.is_empty() {
         query.push(("name", &typed));
     }
-    candidates(&typed, ask(&["repos"], &query, "repositories"))
+    candidates(&typed, fetch_names(&["repos"], &query, "repositories"))
 }
 
 fn nodes(typed: &OsStr) -> Vec<CompletionCandidate> {
-    candidates(&typed.to_string_lossy(), ask(&["cluster", "nodes"], &[], "nodes"))
+    candidates(&typed.to_string_lossy(), fetch_names(&["cluster", "nodes"], &[], "nodes"))
 }
 
 /// Returns the names with the typed prefix. Names with shell metacharacters are omitted: Bash inserts candidates
@@ -82,7 +82,7 @@ fn candidates(typed: &str, names: Vec<String>) -> Vec<CompletionCandidate> {
 }
 
 /// Returns the names in a list of the API; none if the server does not answer in time.
-fn ask(path: &[&str], query: &[(&str, &str)], list: &str) -> Vec<String> {
+fn fetch_names(path: &[&str], query: &[(&str, &str)], list: &str) -> Vec<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let Ok(runtime) = runtime else { return Vec::new() };
     let answer = runtime.block_on(async { tokio::time::timeout(TIMEOUT, get(path, query)).await });

@@ -15,7 +15,7 @@ use crate::api::connections::{
 };
 
 /// Polling interval of `--wait`.
-const POLL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
@@ -26,7 +26,7 @@ pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
             if let Some(notice) = &added.notice {
                 writeln!(io::stderr(), "note: {}", printable(notice.as_bytes()))?;
             }
-            if args.add.wait { listed(&client, added).await? } else { added }
+            if args.add.wait { wait_until_listed(&client, added).await? } else { added }
         }
         Some(ConnectCommand::List) => {
             let list: ConnectionList = get(&client, &["connections"], &[]).await?;
@@ -44,7 +44,7 @@ pub async fn run(args: &ConnectArgs) -> Result<Exit, CommandError> {
             let found = find(&client, which).await?;
             let path = ["api", "v1", "connections", &found.id, "sync"];
             client.bytes(client.request(Method::POST, &path)).await?;
-            if *wait { listed(&client, found).await? } else { found }
+            if *wait { wait_until_listed(&client, found).await? } else { found }
         }
         Some(ConnectCommand::Remove { which }) => {
             let found = find(&client, which).await?;
@@ -96,9 +96,12 @@ fn request(args: &AddForgeArgs) -> Result<ConnectRequest, CommandError> {
 }
 
 /// Waits until the forge has been queried again, and its repositories are added.
-async fn listed(client: &Client, before: Connection) -> Result<Connection, CommandError> {
+async fn wait_until_listed(
+    client: &Client,
+    before: Connection,
+) -> Result<Connection, CommandError> {
     loop {
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         let now: Connection = get(client, &["connections", &before.id], &[]).await?;
         if now.listed_at != before.listed_at && now.added + now.failed >= now.repositories {
             return Ok(now);

@@ -8,12 +8,12 @@ use super::args::ServerArgs;
 #[command(
     args_conflicts_with_subcommands = true,
     arg_required_else_help = true,
-    after_help = "A forge that wants a login gets the credential of its host: `aeterna credential add git.example.com`.
+    after_help = "A forge that needs a login uses the credential of its host: `aeterna credential add git.example.com`.
 
-Connecting a URL again changes the options that are named; all others keep their values. To set one back:
+Connecting a URL again changes the options that are named; all others keep their values. To reset one:
   --include '' --exclude '' --topic '' --max-size 0
   --no-forks=false --no-archived=false --issues=false
-  --permissions policies      everyone whom the policies allow it then finds the private repositories, too
+  --permissions policies      the policies alone then decide who finds private repositories
 
 Examples:
   aeterna connect https://git.example.com/acme           an organisation, group or user

@@ -64,12 +64,12 @@ pub fn token(server: &str) -> Option<Secret> {
 }
 
 /// An exclusive lock on the credentials file.
-pub struct Locked {
+pub struct CredentialsLock {
     _file: File,
 }
 
 /// Waits until no other command holds the lock.
-pub async fn lock() -> Result<Locked, CredentialsError> {
+pub async fn lock() -> Result<CredentialsLock, CredentialsError> {
     let path = config::folder().join(LOCK);
     let failed = |source| CredentialsError { path: path.clone(), source };
     fs::create_dir_all(config::folder()).map_err(failed)?;
@@ -77,7 +77,7 @@ pub async fn lock() -> Result<Locked, CredentialsError> {
     let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
         match file.try_lock() {
-            Ok(()) => return Ok(Locked { _file: file }),
+            Ok(()) => return Ok(CredentialsLock { _file: file }),
             Err(TryLockError::WouldBlock) if Instant::now() < deadline => {
                 tokio::time::sleep(LOCK_INTERVAL).await;
             }
@@ -86,7 +86,7 @@ pub async fn lock() -> Result<Locked, CredentialsError> {
     }
 }
 
-impl Locked {
+impl CredentialsLock {
     /// Stores a server's credential in a file that only its owner can read.
     pub fn store(&self, server: &str, credential: Credential) -> Result<(), CredentialsError> {
         let mut all = read()?;

@@ -14,15 +14,15 @@ use tokio::signal::unix::{SignalKind, signal};
 use uuid::Uuid;
 
 use super::client::Client;
-use super::cluster::{ask, redraw, table};
+use super::cluster::{fetch_status, redraw, table};
 use super::cluster_args::ClusterDevArgs;
 use super::{CommandError, Exit};
 use crate::files::write_durably;
-use crate::serve::{Folders, SERVER_FILE, ServerFacts, is_other_server_file};
+use crate::serve::{FolderLocks, SERVER_FILE, ServerFacts, is_other_server_file};
 
 /// Time limit for a node's start.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SHOW_EVERY: Duration = Duration::from_secs(1);
 /// Time limit for a graceful shutdown, after which nodes are killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -33,7 +33,7 @@ const GOSSIP_PORTS: Range<u16> = 20_000..32_000;
 const PORTS_OF_A_PROCESS: u32 = 64;
 
 #[derive(Serialize, Deserialize)]
-struct Started {
+struct NodeAddresses {
     name: String,
     pid: u32,
     http: String,
@@ -51,8 +51,9 @@ struct Process {
 pub async fn run(args: &ClusterDevArgs) -> Result<Exit, CommandError> {
     let folder = std::path::absolute(&args.dir)?;
     fs::create_dir_all(&folder).map_err(|error| in_folder(&folder, &error))?;
-    let _lock =
-        Folders::take_dir(&folder).await.map_err(|error| CommandError::Other(error.to_string()))?;
+    let _lock = FolderLocks::take_dir(&folder)
+        .await
+        .map_err(|error| CommandError::Other(error.to_string()))?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let key = key_file(&folder).map_err(|error| in_folder(&folder, &error))?;
@@ -165,7 +166,7 @@ impl Process {
     }
 
     /// Waits until the node listens.
-    async fn started(&mut self) -> Result<Started, CommandError> {
+    async fn started(&mut self) -> Result<NodeAddresses, CommandError> {
         let path = self.data.join(SERVER_FILE);
         let failed = |reason: String| {
             CommandError::Other(format!(
@@ -184,7 +185,7 @@ impl Process {
             if let (Some(facts), Some(pid)) = (facts, self.child.id())
                 && facts.pid == pid
             {
-                return Ok(Started {
+                return Ok(NodeAddresses {
                     name: self.name.clone(),
                     pid,
                     http: facts.url,
@@ -195,7 +196,7 @@ impl Process {
             if start.elapsed() > START_TIMEOUT {
                 return Err(failed(format!("it does not listen after {START_TIMEOUT:?}")));
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -227,7 +228,7 @@ async fn show(processes: &mut [Process]) -> Result<(), CommandError> {
         }
         let running = processes.iter().zip(&clients).filter(|(process, _)| !process.ended);
         for (_, client) in running {
-            if let Ok(Ok(status)) = tokio::time::timeout(SHOW_EVERY, ask(client)).await {
+            if let Ok(Ok(status)) = tokio::time::timeout(SHOW_EVERY, fetch_status(client)).await {
                 text = table(&status);
                 break;
             }

@@ -38,7 +38,7 @@ mod tests {
     }
 
     #[test]
-    fn help_names_pages_that_are_there() {
+    fn help_names_only_existing_pages() {
         check(&mut Cli::command());
     }
 }

@@ -10,7 +10,7 @@ use aeterna_repo::git::GitError;
 use aeterna_repo::{ManagerError, NewUrl, RepoManager, mask_password};
 use tokio::sync::watch::Receiver;
 
-use super::progress::{Follower, Outcome, outcome};
+use super::progress::{Outcome, ProgressDisplay, outcome};
 use super::repos::{absolute, ready_line};
 use super::terminal::printable;
 use super::{client_config, program, shell_quoted};
@@ -36,7 +36,7 @@ const EXAMPLES: &[(&str, &str)] = &[
 ];
 
 pub async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
-    let jobs = urls.into_iter().map(|url| tokio::spawn(one(Arc::clone(&manager), url)));
+    let jobs = urls.into_iter().map(|url| tokio::spawn(index_one(Arc::clone(&manager), url)));
     let mut ready = Vec::new();
     for job in jobs.collect::<Vec<_>>() {
         ready.extend(job.await.ok().flatten());
@@ -50,9 +50,9 @@ pub async fn run(manager: Arc<RepoManager>, urls: Vec<String>, server: String) {
 }
 
 /// Indexes one repository, and returns its name once it is searchable.
-async fn one(manager: Arc<RepoManager>, url: String) -> Option<String> {
+async fn index_one(manager: Arc<RepoManager>, url: String) -> Option<String> {
     let started = start(&manager, &url).await;
-    let mut follower = Follower::new();
+    let mut follower = ProgressDisplay::new();
     let (mut changes, before) = match started {
         Ok(started) => started,
         Err(error) => {

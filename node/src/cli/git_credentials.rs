@@ -27,7 +27,7 @@ pub async fn run(args: &CredentialArgs) -> Result<Exit, CommandError> {
             let request = request(add)?;
             let changed: CredentialChanged =
                 send(&client, Method::POST, &["credentials"], &request).await?;
-            told(&changed, "added", args.json)?;
+            print_outcome(&changed, "added", args.json)?;
         }
         CredentialCommand::List => {
             let list: CredentialList = get(&client, &["credentials"], &[]).await?;
@@ -70,7 +70,7 @@ pub async fn run(args: &CredentialArgs) -> Result<Exit, CommandError> {
                 true => "replaced the host's keys of",
                 false => "replaced the secret of",
             };
-            told(&changed, what, args.json)?;
+            print_outcome(&changed, what, args.json)?;
         }
         CredentialCommand::Remove { which } => {
             let credential = find(&client, which).await?;
@@ -84,7 +84,7 @@ pub async fn run(args: &CredentialArgs) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-fn told(changed: &CredentialChanged, what: &str, json: bool) -> Result<(), CommandError> {
+fn print_outcome(changed: &CredentialChanged, what: &str, json: bool) -> Result<(), CommandError> {
     if json {
         return print_json(changed);
     }

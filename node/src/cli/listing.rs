@@ -28,7 +28,7 @@ pub struct Listing {
     kind: Option<ResultType>,
     /// Repositories of the paths that were printed without a repository.
     repositories: BTreeSet<String>,
-    cut: Cut,
+    cut: TruncatedFiles,
 }
 
 impl Listing {
@@ -51,7 +51,7 @@ impl Listing {
             is_full: false,
             kind: None,
             repositories: BTreeSet::new(),
-            cut: Cut::default(),
+            cut: TruncatedFiles::default(),
         }
     }
 
@@ -109,8 +109,8 @@ impl Listing {
     /// Ends the output, and reports what was left out.
     pub fn end(self, query: &str, count: Count, has_more: bool) -> Result<(), CommandError> {
         self.printer.finish()?;
-        self.cut.tell();
-        several(&self.repositories);
+        self.cut.warn();
+        warn_of_several_repositories(&self.repositories);
         if has_more || self.is_full {
             rest(query, count, self.kind, self.shown);
         }
@@ -151,7 +151,7 @@ fn check_file(result: &SearchResult) -> Result<(), CommandError> {
 }
 
 /// Warns that the paths for an editor belong to several repositories.
-fn several(repositories: &BTreeSet<String>) {
+fn warn_of_several_repositories(repositories: &BTreeSet<String>) {
     if let (true, Some(first)) = (repositories.len() > 1, repositories.first()) {
         eprintln!(
             "note: these files are in {} repositories, and their paths do not say in which: add repo:{} for one",
@@ -163,12 +163,12 @@ fn several(repositories: &BTreeSet<String>) {
 
 /// Files with more matches than the server returns per file.
 #[derive(Default)]
-struct Cut {
+struct TruncatedFiles {
     files: u64,
     first: String,
 }
 
-impl Cut {
+impl TruncatedFiles {
     fn add(&mut self, result: &SearchResult) {
         if self.files == 0 {
             self.first = printable(format!("{}:{}", result.repository, result.path).as_bytes());
@@ -176,7 +176,7 @@ impl Cut {
         self.files += 1;
     }
 
-    fn tell(&self) {
+    fn warn(&self) {
         let Self { files, first } = self;
         match files {
             0 => {}

@@ -20,9 +20,9 @@ mod found;
 mod git_credentials;
 mod grep_args;
 mod listing;
+mod local_server;
 mod login;
 mod mcp;
-mod operate;
 mod preview;
 mod print;
 pub mod progress;
@@ -138,8 +138,8 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
             serve::run(options, first_index::run)?;
             Ok(Exit::Success)
         }
-        Command::Healthcheck(args) => block_on(operate::healthcheck(&args)),
-        Command::Stop(args) => block_on(operate::stop(&args)),
+        Command::Healthcheck(args) => block_on(local_server::healthcheck(&args)),
+        Command::Stop(args) => block_on(local_server::stop(&args)),
         Command::Search(args) => block_on(search::run(&args)),
         Command::Repo(args) => block_on(repos::run(&args)),
         Command::Request(args) => block_on(requests::run(&args)),
@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_survive_a_shell() {
+    fn words_are_quoted_for_a_shell() {
         for (word, quoted) in [
             ("target/release/aeterna", "target/release/aeterna"),
             ("fn main", "'fn main'"),

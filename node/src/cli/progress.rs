@@ -43,12 +43,12 @@ pub fn outcome(repository: &Repository, before: Option<&str>) -> Outcome {
 
 /// The progress display of one repository.
 #[derive(Debug)]
-pub struct Follower {
+pub struct ProgressDisplay {
     bar: Option<ProgressBar>,
     last_line: String,
 }
 
-impl Follower {
+impl ProgressDisplay {
     pub fn new() -> Self {
         let bar = std::io::stderr().is_terminal().then(|| {
             let bar = bars().add(ProgressBar::new_spinner());

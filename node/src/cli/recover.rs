@@ -10,7 +10,7 @@ use super::cluster_args::ClusterRecoverArgs;
 use super::terminal::printable;
 use super::{CommandError, Exit};
 use crate::api::cluster::{RecoverPlan, RecoverRequest};
-use crate::cluster::recover::{Recovering, Source};
+use crate::cluster::recover::{MapSource, PreparedRecovery};
 use crate::config;
 
 pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
@@ -24,11 +24,11 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     let failed = |error: crate::cluster::recover::RecoverError| {
         CommandError::Other(format!("the cluster is not recovered: {error}"))
     };
-    let recovering = Recovering::prepare(&loaded.config).await.map_err(failed)?;
-    let shown = io::stdout().write_all(told(&recovering).as_bytes());
+    let recovering = PreparedRecovery::prepare(&loaded.config).await.map_err(failed)?;
+    let shown = io::stdout().write_all(describe_recovery(&recovering).as_bytes());
     let agreed = match shown {
         Ok(()) if args.dry_run => Ok(false),
-        Ok(()) if !args.yes => agreed(),
+        Ok(()) if !args.yes => confirm(),
         shown => shown.map(|()| true).map_err(CommandError::from),
     };
     match agreed {
@@ -38,12 +38,12 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
             Ok(Exit::Success)
         }
         Ok(false) => {
-            recovering.give_up().await;
+            recovering.abandon().await;
             println!("Nothing was changed.");
             Ok(if args.dry_run { Exit::Success } else { Exit::Nothing })
         }
         Err(error) => {
-            recovering.give_up().await;
+            recovering.abandon().await;
             Err(error)
         }
     }
@@ -64,7 +64,7 @@ async fn by_running_node(args: &ClusterRecoverArgs) -> Result<Exit, CommandError
          they will never come back with their disks. No repository and nothing that was indexed is lost.",
         printable(args.lost.join(", ").as_bytes())
     );
-    if args.dry_run || !(args.yes || agreed()?) {
+    if args.dry_run || !(args.yes || confirm()?) {
         println!("Nothing was changed.");
         return Ok(if args.dry_run { Exit::Success } else { Exit::Nothing });
     }
@@ -77,7 +77,7 @@ async fn by_running_node(args: &ClusterRecoverArgs) -> Result<Exit, CommandError
 }
 
 /// Asks for confirmation on the terminal.
-fn agreed() -> Result<bool, CommandError> {
+fn confirm() -> Result<bool, CommandError> {
     if !io::stdin().is_terminal() {
         return Err(CommandError::Other("no terminal to confirm on; add `--yes`".to_owned()));
     }
@@ -89,8 +89,8 @@ fn agreed() -> Result<bool, CommandError> {
 }
 
 /// Describes the recovery, and what it may lose.
-fn told(recovering: &Recovering) -> String {
-    let Recovering { known, map, voters, running, source, .. } = recovering;
+fn describe_recovery(recovering: &PreparedRecovery) -> String {
+    let PreparedRecovery { known, map, voters, running, source, .. } = recovering;
     let names = |names: &mut dyn Iterator<Item = &str>| {
         let names: Vec<String> = names.map(|name| printable(name.as_bytes())).collect();
         if names.is_empty() { "none".to_owned() } else { names.join(", ") }
@@ -106,19 +106,19 @@ fn told(recovering: &Recovering) -> String {
         names(&mut running.iter().map(|name| name.as_str()))
     );
     let _ = match source {
-        Source::Disk => writeln!(
+        MapSource::Disk => writeln!(
             text,
             "shard map: version {} from this disk. Changes that only lost voters had are lost: an \
              owner, a move or a pin may be an older one.",
             known.version()
         ),
-        Source::Node(name) => writeln!(
+        MapSource::Node(name) => writeln!(
             text,
             "shard map: version {} from {name}, which is newer than what this disk has. Changes that \
              only lost voters had are lost: an owner, a move or a pin may be an older one.",
             known.version()
         ),
-        Source::Nothing => writeln!(
+        MapSource::Nothing => writeln!(
             text,
             "shard map: nobody has one. Every shard gets an owner anew when nodes are there; pins \
              and capacities of nodes that do not come back are lost."

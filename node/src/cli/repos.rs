@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::args::{RepoArgs, RepoCommand};
 use super::client::Client;
-use super::progress::{Follower, Outcome, outcome};
+use super::progress::{Outcome, ProgressDisplay, outcome};
 use super::repo_args::SetArgs;
 use super::similar::with_similar;
 use super::terminal::{print_table, printable};
@@ -20,13 +20,13 @@ use crate::api::repos::{
 };
 
 /// Polling interval of `--wait`.
-const POLL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Page size of list requests.
 const PAGE: &str = "1000";
 
 pub async fn run(args: &RepoArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
-    let commands = Commands { client, json: args.json };
+    let commands = RepoCommands { client, json: args.json };
     match (commands.run(&args.command).await, args.command.repository()) {
         (Err(error), Some(typed)) => Err(with_similar(&commands.client, typed, error).await),
         (result, _) => result,
@@ -35,7 +35,7 @@ pub async fn run(args: &RepoArgs) -> Result<Exit, CommandError> {
 
 /// Shows the progress of a repository's job until it ends.
 pub async fn follow(client: &Client, repository: Repository) -> Result<Exit, CommandError> {
-    let commands = Commands { client: client.clone(), json: false };
+    let commands = RepoCommands { client: client.clone(), json: false };
     commands.wait(repository, None).await
 }
 
@@ -43,12 +43,12 @@ pub async fn follow(client: &Client, repository: Repository) -> Result<Exit, Com
 /// else unchanged.
 pub fn absolute(typed: &str) -> String {
     let is_folder = !typed.contains("://") && Path::new(typed).is_dir();
-    if is_folder { resolved(typed) } else { named(typed) }
+    if is_folder { resolved(typed) } else { existing_repository(typed) }
 }
 
 /// Like [`absolute`], for a repository that exists. A relative path must start with a dot, since `owner/name` looks
 /// like one.
-fn named(typed: &str) -> String {
+fn existing_repository(typed: &str) -> String {
     let dotted = matches!(typed, "." | "..") || typed.starts_with("./") || typed.starts_with("../");
     if dotted { resolved(typed) } else { typed.to_owned() }
 }
@@ -59,12 +59,12 @@ fn resolved(typed: &str) -> String {
     found.ok().and_then(|path| path.to_str().map(str::to_owned)).unwrap_or_else(|| typed.to_owned())
 }
 
-struct Commands {
+struct RepoCommands {
     client: Client,
     json: bool,
 }
 
-impl Commands {
+impl RepoCommands {
     async fn run(&self, command: &RepoCommand) -> Result<Exit, CommandError> {
         match command {
             RepoCommand::Add { url, name, branches, wait } => {
@@ -77,32 +77,34 @@ impl Commands {
             }
             RepoCommand::Set(change) => self.set(change).await,
             RepoCommand::List { name, state } => self.list(name.as_deref(), state.as_deref()).await,
-            RepoCommand::Show { repository } => self.show(&named(repository)).await,
+            RepoCommand::Show { repository } => self.show(&existing_repository(repository)).await,
             RepoCommand::Sync { repository, wait } => {
-                self.work(&named(repository), "sync", *wait).await
+                self.start_job(&existing_repository(repository), "sync", *wait).await
             }
             RepoCommand::Reindex { repository, wait } => {
-                self.work(&named(repository), "reindex", *wait).await
+                self.start_job(&existing_repository(repository), "reindex", *wait).await
             }
             RepoCommand::Archive { repository, wait } => {
-                self.archive(&named(repository.typed()), *wait).await
+                self.archive(&existing_repository(repository.typed()), *wait).await
             }
             RepoCommand::Restore { repository, wait } => {
-                self.work(&named(repository.typed()), "restore", *wait).await
+                self.start_job(&existing_repository(repository.typed()), "restore", *wait).await
             }
             RepoCommand::Pin { repository } => {
-                self.pin(Method::PUT, &named(repository.typed())).await
+                self.pin(Method::PUT, &existing_repository(repository.typed())).await
             }
             RepoCommand::Unpin { repository } => {
-                self.pin(Method::DELETE, &named(repository.typed())).await
+                self.pin(Method::DELETE, &existing_repository(repository.typed())).await
             }
-            RepoCommand::Rm { repository } => self.remove(&named(repository)).await,
-            RepoCommand::NotIndexed { repository } => self.not_indexed(&named(repository)).await,
+            RepoCommand::Rm { repository } => self.remove(&existing_repository(repository)).await,
+            RepoCommand::NotIndexed { repository } => {
+                self.not_indexed(&existing_repository(repository)).await
+            }
             RepoCommand::Events { repository, limit } => {
-                self.events(&named(repository), *limit).await
+                self.events(&existing_repository(repository), *limit).await
             }
             RepoCommand::Transitions { repository, limit } => {
-                self.transitions(&named(repository), *limit).await
+                self.transitions(&existing_repository(repository), *limit).await
             }
         }
     }
@@ -112,13 +114,13 @@ impl Commands {
         let repository = parse(&bytes)?;
         // The error is from an earlier attempt, and its cause may be gone.
         if wait && repository.state == "error" {
-            return self.work(&repository.id, "sync", true).await;
+            return self.start_job(&repository.id, "sync", true).await;
         }
         self.started(repository, None, wait).await
     }
 
     async fn set(&self, change: &SetArgs) -> Result<Exit, CommandError> {
-        let before = self.get(&named(&change.repository)).await?;
+        let before = self.get(&existing_repository(&change.repository)).await?;
         let request = self.client.request(Method::PATCH, &["api", "v1", "repos", &before.id]);
         let after: Repository = self.client.json(request.json(&change.request())).await?;
         // No job starts if the name and the branches are unchanged.
@@ -127,7 +129,12 @@ impl Commands {
         self.started(after, since, change.wait).await
     }
 
-    async fn work(&self, repository: &str, what: &str, wait: bool) -> Result<Exit, CommandError> {
+    async fn start_job(
+        &self,
+        repository: &str,
+        what: &str,
+        wait: bool,
+    ) -> Result<Exit, CommandError> {
         let before = self.get(repository).await?;
         let request = self.client.request(Method::POST, &["api", "v1", "repos", &before.id, what]);
         let repository = self.client.json(request).await?;
@@ -140,11 +147,11 @@ impl Commands {
         let path = ["api", "v1", "repos", repository, "archive"];
         let mut repository: Repository =
             self.client.json(self.client.request(Method::POST, &path)).await?;
-        let mut follower = Follower::new();
+        let mut follower = ProgressDisplay::new();
         // Ends in another state when archiving fails or a restore is requested.
         while wait && repository.state == "archiving" {
             follower.update(&repository);
-            tokio::time::sleep(POLL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             repository = self.get(&repository.id.clone()).await?;
         }
         let is_archived = repository.state == "archived";
@@ -157,7 +164,7 @@ impl Commands {
                 }
             });
         }
-        self.shown(&repository, wait)?;
+        self.print_result(&repository, wait)?;
         Ok(if wait && !is_archived { Exit::Error } else { Exit::Success })
     }
 
@@ -183,12 +190,12 @@ impl Commands {
         if wait {
             return self.wait(repository, before).await;
         }
-        self.shown(&repository, false)?;
+        self.print_result(&repository, false)?;
         Ok(Exit::Success)
     }
 
     /// Prints the repository, unless `--wait` has already printed the outcome.
-    fn shown(&self, repository: &Repository, has_waited: bool) -> Result<(), CommandError> {
+    fn print_result(&self, repository: &Repository, has_waited: bool) -> Result<(), CommandError> {
         if self.json {
             print_json(repository)?;
         } else if !has_waited {
@@ -203,7 +210,7 @@ impl Commands {
         mut repository: Repository,
         before: Option<&str>,
     ) -> Result<Exit, CommandError> {
-        let mut follower = Follower::new();
+        let mut follower = ProgressDisplay::new();
         loop {
             match outcome(&repository, before) {
                 Outcome::Working => follower.update(&repository),
@@ -223,7 +230,7 @@ impl Commands {
                     return Ok(Exit::Error);
                 }
             }
-            tokio::time::sleep(POLL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             let id = repository.id.clone();
             repository = self.get(&id).await?;
         }
@@ -490,12 +497,12 @@ mod tests {
         assert!(Path::new(&absolute(".")).is_absolute());
         assert!(Path::new(&absolute("./does-not-exist")).is_absolute());
         assert!(Path::new(&absolute("src")).is_absolute());
-        assert_eq!(named("src"), "src");
-        assert!(Path::new(&named("..")).is_absolute());
+        assert_eq!(existing_repository("src"), "src");
+        assert!(Path::new(&existing_repository("..")).is_absolute());
     }
 
     #[test]
-    fn names_of_facts_are_words() {
+    fn field_names_become_words() {
         assert_eq!(heading("nextAttemptAt"), "next attempt at");
     }
 }

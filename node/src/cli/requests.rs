@@ -14,7 +14,7 @@ use super::{CommandError, Exit};
 use crate::api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
 
 /// Polling interval of `--wait`.
-const POLL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Page size of list requests.
 const PAGE: &str = "1000";
 
@@ -97,7 +97,7 @@ async fn wait_for(
 ) -> Result<Exit, CommandError> {
     let id = request.id.clone();
     while !request.added && request.error.is_none() {
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         request = get(client, &["requests", &id], &[]).await?;
     }
     if let Some(error) = request.error {

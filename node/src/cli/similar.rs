@@ -9,7 +9,7 @@ use crate::http::advice::nearest_repository;
 
 const NOT_FOUND: &str = "repository-not-found";
 /// Maximum number of names requested from the server.
-const MOST: &str = "1000";
+const MAX_NAMES: &str = "1000";
 
 /// Adds a suggestion to a not-found error. The server lists only repositories that the caller may find.
 pub async fn with_similar(client: &Client, typed: &str, error: CommandError) -> CommandError {
@@ -17,7 +17,8 @@ pub async fn with_similar(client: &Client, typed: &str, error: CommandError) -> 
         CommandError::Client(ClientError::Problem(problem)) if problem.code == NOT_FOUND => {}
         _ => return error,
     }
-    let request = client.request(Method::GET, &["api", "v1", "repos"]).query(&[("limit", MOST)]);
+    let request =
+        client.request(Method::GET, &["api", "v1", "repos"]).query(&[("limit", MAX_NAMES)]);
     let Ok(list) = client.json::<RepositoryList>(request).await else { return error };
     let names: Vec<String> = list.repositories.into_iter().map(|one| one.name).collect();
     let hint = match nearest_repository(typed, &names) {

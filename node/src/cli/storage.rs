@@ -30,8 +30,8 @@ pub async fn run(args: &StorageArgs) -> Result<Exit, CommandError> {
     let StorageCommand::Verify(args) = &args.command;
     let cold = open(&args.config)?;
     let depth = if args.full { Depth::Contents } else { Depth::Sizes };
-    let shown = Shown::new(args.full);
-    let audit = cold.audit(depth, &|now| shown.tell(now)).await;
+    let shown = VerifyProgress::new(args.full);
+    let audit = cold.audit(depth, &|now| shown.update(now)).await;
     shown.end();
     let failed = |error: &dyn std::fmt::Display| CommandError::Other(error.to_string());
     let audit = audit.map_err(|error| failed(&error))?.ok_or_else(|| {
@@ -73,13 +73,13 @@ pub(super) fn open(args: &ConfigArgs) -> Result<ColdStorage, CommandError> {
 }
 
 /// Shows the progress of the verification: a bar on a terminal, an occasional line elsewhere.
-struct Shown {
+struct VerifyProgress {
     bar: Option<ProgressBar>,
     line: Mutex<Instant>,
     full: bool,
 }
 
-impl Shown {
+impl VerifyProgress {
     fn new(full: bool) -> Self {
         let bar = io::stderr().is_terminal().then(|| {
             let template = "{spinner} {msg} [{bar:20}] {pos} of {len} shards and mirrors";
@@ -90,7 +90,7 @@ impl Shown {
         Self { bar, line: Mutex::new(Instant::now()), full }
     }
 
-    fn tell(&self, now: AuditProgress) {
+    fn update(&self, now: AuditProgress) {
         let mut message = String::new();
         if self.full {
             message = format!("{} read, ", HumanBytes(now.read));

@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_that_steers_a_terminal_gets_through() {
+    fn control_characters_are_escaped() {
         let hostile = "\u{1b}]0;owned\u{7}\u{9b}31m\u{7f}\r\n\u{202e}x\u{2066}\u{200f}\u{2028}";
         let shown = printable(hostile.as_bytes());
         assert_eq!(

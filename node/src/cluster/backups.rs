@@ -5,16 +5,16 @@ use std::time::Duration;
 use super::Cluster;
 
 /// Backups are daily, so this interval is short enough.
-const LOOK_EVERY: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_secs(300);
 
 impl Cluster {
-    pub(super) async fn follows_backups(&self) {
+    pub(super) async fn track_backups(&self) {
         loop {
             match self.cold.last_backups().await {
                 Ok(backups) => self.metrics.backed_up(&backups),
                 Err(error) => tracing::warn!(%error, "cannot read when backups were made"),
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }

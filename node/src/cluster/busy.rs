@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_is_busy_is_so_for_a_time() {
+    fn a_node_is_busy_until_its_pause_ends() {
         let (busy, name) = (Busy::default(), "node-1".parse().unwrap());
         assert_eq!(busy.left(&name), None);
         busy.says(&name, Duration::from_secs(60));

@@ -240,9 +240,9 @@ mod tests {
         ] {
             let refused = certificates.refresh(Ok(Some(half)), &peers).unwrap_err();
             assert!(refused.contains(what), "{what}: {refused}");
-            assert_eq!(certificates.current.read().unwrap().0, old);
+            assert_eq!(certificates.current.read().0, old);
         }
         certificates.refresh(Ok(Some(new.clone())), &peers).unwrap();
-        assert_eq!(certificates.current.read().unwrap().0, new);
+        assert_eq!(certificates.current.read().0, new);
     }
 }

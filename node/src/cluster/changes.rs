@@ -11,7 +11,7 @@ use super::metrics::ClusterMetrics;
 
 impl Cluster {
     /// Counts changes of the shard map and of the Raft group's leader, as this node sees them.
-    pub(super) async fn counts_changes(&self) {
+    pub(super) async fn count_changes(&self) {
         let mut maps = self.router.watch();
         let mut raft = self.consensus.watch_status();
         let mut map = Arc::clone(&maps.borrow_and_update());

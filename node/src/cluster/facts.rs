@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use aeterna_cluster::consensus;
-use aeterna_cluster::gossip::{Facts, GroupFacts, KnownVoters, Restoring};
+use aeterna_cluster::gossip::{Facts, GroupFacts, KnownVoters, RestoreProgress};
 use aeterna_cluster::name::ShardId;
 
 use aeterna_repo::{DiskSpace, HeldShard, ShardState};
@@ -89,7 +89,7 @@ impl Cluster {
     }
 
     /// Returns the progress of shards that are being restored to this disk.
-    fn restoring(&self, held: &[HeldShard]) -> BTreeMap<ShardId, Restoring> {
+    fn restoring(&self, held: &[HeldShard]) -> BTreeMap<ShardId, RestoreProgress> {
         let doing = self.supervisor.status().doing;
         let restoring = held.iter().filter_map(|held| {
             let ShardState::Restoring { done, total } = held.state else { return None };
@@ -98,7 +98,7 @@ impl Cluster {
             let elapsed = doing.get(&shard).and_then(|doing| doing.since.elapsed().ok());
             let elapsed_ms = elapsed.map_or(0, |elapsed| elapsed.as_millis());
             let elapsed_ms = u64::try_from(elapsed_ms).unwrap_or(u64::MAX);
-            Some((shard, Restoring { done, total, elapsed_ms }))
+            Some((shard, RestoreProgress { done, total, elapsed_ms }))
         });
         restoring.collect()
     }

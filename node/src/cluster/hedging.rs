@@ -12,9 +12,9 @@ use parking_lot::Mutex;
 /// Number of recent answers from which the bound is derived.
 const RECENT: usize = 256;
 /// The bound is this multiple of the usual response time.
-const TIMES: u32 = 3;
+const BOUND_FACTOR: u32 = 3;
 /// The usual response time is this percentile of recent answers, in thousandths.
-const PER_MILLE: usize = 950;
+const USUAL_PER_MILLE: usize = 950;
 /// Hedged calls that may follow one another after a time without any.
 const BURST: f64 = 10.0;
 
@@ -24,11 +24,11 @@ pub struct Hedging {
     least: Duration,
     /// Hedged calls per call, from 0 to 1.
     share: f64,
-    known: Mutex<Known>,
+    known: Mutex<HedgingState>,
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct HedgingState {
     /// Ring buffer of response times.
     recent: Vec<Duration>,
     oldest: usize,
@@ -68,9 +68,9 @@ impl Hedging {
         if recent.is_empty() {
             return Some(self.least);
         }
-        let place = (recent.len() * PER_MILLE / 1_000).min(recent.len() - 1);
+        let place = (recent.len() * USUAL_PER_MILLE / 1_000).min(recent.len() - 1);
         let (_, usual, _) = recent.select_nth_unstable(place);
-        Some((*usual * TIMES).max(self.least))
+        Some((*usual * BOUND_FACTOR).max(self.least))
     }
 
     /// Takes so many calls from the budget, if they are allowed.
@@ -91,7 +91,7 @@ mod tests {
     const LEAST: Duration = Duration::from_millis(50);
 
     #[test]
-    fn the_bound_follows_what_is_usual() {
+    fn the_bound_follows_recent_response_times() {
         let hedging = Hedging::new(LEAST, 10);
         assert_eq!(hedging.bound(), Some(LEAST));
         for number in 0..2 * RECENT as u64 {
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn of_ten_calls_one_is_made_twice() {
+    fn one_call_in_ten_may_be_hedged() {
         let hedging = Hedging::new(LEAST, 10);
         assert!(!hedging.take(1), "none was made");
         let mut twice = 0;

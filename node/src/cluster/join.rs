@@ -11,7 +11,7 @@ use aeterna_cluster::peers::{Guard, Peers, PeersConfig, system_clock};
 use aeterna_cluster::router::Router;
 use aeterna_cluster::supervisor::rules::Rules;
 use aeterna_cluster::supervisor::{
-    GossipAdapter, MembershipApi, Parts, Supervisor, SupervisorConfig,
+    GossipAdapter, MembershipApi, Supervisor, SupervisorConfig, SupervisorParts,
 };
 use aeterna_proto::node_server::{Node, NodeServer};
 use aeterna_repo::RepoManager;
@@ -141,7 +141,7 @@ impl Opening {
             hand_overs_at_once: restores,
             ..SupervisorConfig::default()
         };
-        let parts = Parts {
+        let parts = SupervisorParts {
             consensus: Arc::clone(&consensus) as _,
             membership: adapter,
             host: Arc::new(host),
@@ -235,14 +235,14 @@ impl Cluster {
         let (cluster, other) = (Arc::clone(self), stop.clone());
         let running = tokio::spawn(async move {
             tokio::select! {
-                reason = cluster.fails() => {
+                reason = cluster.wait_for_failure() => {
                     // Failures of parts during a shutdown are expected.
                     if !stop.asked.is_cancelled() {
                         tracing::error!(node = %cluster.name, "{reason}; the node stops");
                         stop.fail(reason);
                     }
                 }
-                () = cluster.is_superseded() => {
+                () = cluster.wait_until_superseded() => {
                     tracing::error!(
                         node = %cluster.name,
                         "another node with this name has started later; the node stops"
@@ -250,26 +250,26 @@ impl Cluster {
                     // This is no failure: a restart would stop the other node in turn.
                     stop.begin();
                 }
-                () = cluster.tell() => {}
-                () = cluster.registers() => {}
-                () = cluster.counts_changes() => {}
-                () = cluster.waits_for_map() => {}
-                () = cluster.saves_map() => {}
-                () = cluster.calls_others() => {}
-                () = cluster.follows_backups() => {}
+                () = cluster.publish_facts() => {}
+                () = cluster.run_registration() => {}
+                () = cluster.count_changes() => {}
+                () = cluster.log_missing_map() => {}
+                () = cluster.run_map_saver() => {}
+                () = cluster.probe_peers() => {}
+                () = cluster.track_backups() => {}
                 () = stop.drained.cancelled() => {}
             }
         });
         tokio::spawn(async move {
             if let Err(error) = running.await {
-                tracing::error!(%error, "the node tells nobody of itself any more; it stops");
-                other.fail(format!("the node told nobody of itself any more: {error}"));
+                tracing::error!(%error, "this node can no longer gossip its state; it stops");
+                other.fail(format!("the node could no longer gossip its state: {error}"));
             }
         });
     }
 
     /// Waits for a failure from which the node cannot recover, and returns its description.
-    async fn fails(&self) -> String {
+    async fn wait_for_failure(&self) -> String {
         let mut consensus = self.consensus.watch_status();
         tokio::select! {
             error = self.membership.failed() => error.to_string(),
@@ -278,7 +278,7 @@ impl Cluster {
                 format!("the shard map's log has stopped: {why}")
             }
             name = self.supervisor.failed() => format!("{name} failed"),
-            () = self.belongs_to_the_past() => {
+            () = self.wait_until_group_is_replaced() => {
                 "the Raft group was made anew by `aeterna cluster recover`, and this node is one of \
                  the group before: start it again, and it joins the new one".to_owned()
             }
@@ -286,7 +286,7 @@ impl Cluster {
     }
 
     /// Waits until another node with the same name has started.
-    async fn is_superseded(&self) {
+    async fn wait_until_superseded(&self) {
         let mut superseded = self.membership.superseded();
         if superseded.wait_for(|superseded| *superseded).await.is_err() {
             std::future::pending().await
@@ -295,11 +295,11 @@ impl Cluster {
 
     /// Waits until a shard map shows that the Raft group was recovered without this disk, which
     /// belongs to the earlier group.
-    async fn belongs_to_the_past(&self) {
+    async fn wait_until_group_is_replaced(&self) {
         let mut maps = self.router.watch();
         loop {
             let incarnation = maps.borrow_and_update().incarnation();
-            if incarnation > self.consensus.incarnation() && self.consensus.has_a_past() {
+            if incarnation > self.consensus.incarnation() && self.consensus.has_been_member() {
                 return;
             }
             if maps.changed().await.is_err() {
@@ -308,7 +308,7 @@ impl Cluster {
         }
     }
 
-    async fn tell(&self) {
+    async fn publish_facts(&self) {
         loop {
             self.membership.update(self.facts()).await;
             tokio::time::sleep(TELL_EVERY).await;
@@ -322,7 +322,7 @@ impl Cluster {
         self.register(NodeStatus::Draining).await;
         let drained = self.supervisor.drain(deadline).await;
         if *self.membership.superseded().borrow() {
-            self.supervisor.leave_name().await;
+            self.supervisor.release_name().await;
         }
         tracing::info!(
             handed_over = drained.handed_over.len(),

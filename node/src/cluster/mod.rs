@@ -9,7 +9,6 @@ mod certificates;
 mod changes;
 mod error;
 mod facts;
-mod founding;
 mod hedging;
 mod host;
 mod join;
@@ -18,6 +17,7 @@ mod operations;
 mod parts;
 pub mod recover;
 mod registry;
+mod restore_guard;
 mod saved_map;
 mod start;
 mod status;
@@ -34,7 +34,7 @@ use aeterna_cluster::consensus::Consensus;
 use aeterna_cluster::gossip::seal::ClusterKeys;
 use aeterna_cluster::gossip::{Facts, Membership, Peer};
 use aeterna_cluster::name::{NodeName, ShardId};
-use aeterna_cluster::peers::{Answers, Guard, NodeClient, PeerTls, Peers};
+use aeterna_cluster::peers::{ControlService, Guard, NodeClient, PeerTls, Peers};
 use aeterna_cluster::router::{Router, Target, Unavailable};
 use aeterna_cluster::shard_map::ShardMap;
 use aeterna_cluster::supervisor::Supervisor;
@@ -66,12 +66,12 @@ const GOSSIP_EVERY: Duration = Duration::from_millis(500);
 /// How long a node that has just started waits for gossip before it reports that it is ready.
 /// Gossip with a single node is enough to learn of all others. When the nodes of a cluster start
 /// one after another, each one waits this long.
-const LOOK_AROUND: Duration = Duration::from_secs(2);
+const GOSSIP_WAIT: Duration = Duration::from_secs(2);
 /// How long a missing shard map counts as normal after the start: nodes that create a cluster
 /// together have none at first.
 const MAP_GRACE: Duration = Duration::from_secs(5);
 /// How long the first shard map may take before the log explains possible causes.
-const MAP_PATIENCE: Duration = Duration::from_secs(15);
+const MAP_WARNING_AFTER: Duration = Duration::from_secs(15);
 /// How long gossip remembers dead nodes.
 const GOSSIP_GRACE: Duration = Duration::from_secs(600);
 /// How long adding a repository waits for a shard that is served.
@@ -80,7 +80,7 @@ const FIRST_SHARD_PAUSE: Duration = Duration::from_millis(100);
 /// Random ids to try for a new repository until one belongs to a shard that is served.
 const ID_TRIES: usize = 64;
 /// If the shard map was not checked for this long, the process was paused or is overloaded.
-const ATTENTION: Duration = Duration::from_secs(2);
+const MAX_MAP_CHECK_AGE: Duration = Duration::from_secs(2);
 /// Time limit for fetching a newer shard map.
 pub const REFRESH: Duration = Duration::from_secs(5);
 /// Metadata key of a refusal, with the version of the refusing node's shard map.
@@ -89,7 +89,7 @@ const MAP_VERSION: &str = "aeterna-map-version";
 /// The cluster's identity and connections, as needed to open the node's repositories.
 pub struct Opening {
     folder: PathBuf,
-    claimed: start::Claimed,
+    claimed: start::ClusterIdentity,
     name: NodeName,
     keys: Option<ClusterKeys>,
     tls: Option<PeerTls>,
@@ -112,7 +112,7 @@ impl Opening {
     /// without this identity waits for cold storage, which `starting` reports.
     pub async fn start(config: &Config, starting: &Starting) -> Result<Self, StartError> {
         let name = start::name(config)?;
-        recover::as_asked(config).await.map_err(StartError::recover)?;
+        recover::recover_if_requested(config).await.map_err(StartError::recover)?;
         let keys = start::keys(config)?;
         let tls = start::tls(config)?;
         let listen = config.cluster_listen.0;
@@ -241,8 +241,8 @@ impl Cluster {
     }
 
     /// Returns the handler of the cluster's internal calls.
-    pub fn answers(&self) -> Answers {
-        Answers {
+    pub fn answers(&self) -> ControlService {
+        ControlService {
             consensus: Arc::clone(&self.consensus),
             router: Arc::clone(&self.router),
             proposals: Arc::clone(self.supervisor.proposals()),
@@ -256,7 +256,7 @@ impl Cluster {
     /// Fetches the newest shard map if it was not checked for a while. After a pause of the process
     /// the map may be old, and other nodes may own this node's former shards.
     pub async fn be_attentive(&self) {
-        if self.router.unattended_for() > ATTENTION
+        if self.router.time_since_map_check() > MAX_MAP_CHECK_AGE
             && let Err(error) = self.router.refresh(self.map().version() + 1, REFRESH).await
         {
             tracing::debug!(%error, "no newer shard map after a pause");
@@ -264,7 +264,7 @@ impl Cluster {
     }
 
     /// Returns whether this node has had a complete routing table since its start: before that, its
-    /// searches would miss shards of other nodes. Gives up after [`LOOK_AROUND`], as nodes that
+    /// searches would miss shards of other nodes. Gives up after [`GOSSIP_WAIT`], as nodes that
     /// have not gossiped by then are not running.
     pub fn knows_whom_to_ask(&self) -> bool {
         if self.knows_whom_to_ask.load(Ordering::Acquire) {
@@ -273,9 +273,9 @@ impl Cluster {
         let plan = self.router.plan_search();
         let is_down = |(_, why): &(ShardId, Unavailable)| matches!(why, Unavailable::Down(_));
         // The map saved on this disk may be older than those of the other nodes.
-        let is_newest = plan.map_version >= self.router.newest_heard_of();
+        let is_newest = plan.map_version >= self.router.newest_gossiped_version();
         let knows = is_newest && !self.is_cut_off() && plan.unavailable.iter().all(is_down)
-            || self.joined.elapsed() >= LOOK_AROUND;
+            || self.joined.elapsed() >= GOSSIP_WAIT;
         if knows {
             self.knows_whom_to_ask.store(true, Ordering::Release);
         }
@@ -322,9 +322,9 @@ impl Cluster {
     }
 
     /// Logs repeatedly that the shard map is missing, until it has arrived.
-    async fn waits_for_map(&self) {
+    async fn log_missing_map(&self) {
         loop {
-            tokio::time::sleep(MAP_PATIENCE).await;
+            tokio::time::sleep(MAP_WARNING_AFTER).await;
             match self.lacks_map() {
                 Some(why) => tracing::warn!("{why}"),
                 None => return std::future::pending().await,
@@ -391,7 +391,7 @@ impl Cluster {
             let place = self.place_of(id);
             let is_served = match &place {
                 Place::Here => true,
-                Place::There { node, shard, .. } => self.says_it_serves(node, shard.shard),
+                Place::There { node, shard, .. } => self.gossips_serving(node, shard.shard),
                 Place::Nowhere(_) => false,
             };
             tries -= 1;
@@ -401,7 +401,7 @@ impl Cluster {
         }
     }
 
-    fn says_it_serves(&self, node: &NodeName, shard: u32) -> bool {
+    fn gossips_serving(&self, node: &NodeName, shard: u32) -> bool {
         let of = |peer: &Peer| peer.facts.shard_bytes.contains_key(&ShardId(shard));
         self.peers().get(node).is_some_and(of)
     }

@@ -86,7 +86,7 @@ impl Cluster {
     /// Starts to move all shards off a node, so that it can be stopped.
     pub async fn drain_node(&self, name: &str) -> Result<(), OperationError> {
         let node = self.member(name)?;
-        if !self.others_take_shards(&node) {
+        if !self.has_other_active_member(&node) {
             return Err(OperationError::NobodyTakesOver(node));
         }
         self.change(Command::Leave { node }).await
@@ -109,7 +109,7 @@ impl Cluster {
         self.change(Command::Remove { node }).await
     }
 
-    fn others_take_shards(&self, node: &NodeName) -> bool {
+    fn has_other_active_member(&self, node: &NodeName) -> bool {
         let peers = self.peers();
         self.map().members().iter().any(|(name, member)| {
             let peer = peers.get(name);
@@ -137,7 +137,7 @@ impl Cluster {
         let outcome = outcome.map_err(OperationError::NoLeader)?;
         // The response should show the change.
         if let Err(error) = self.router.refresh(before + 1, REFRESH_DEADLINE).await {
-            tracing::debug!(%error, "the change is not seen yet");
+            tracing::debug!(%error, "this node's shard map does not show the change yet");
         }
         let refusal = outcome.into_iter().find_map(Result::err);
         refusal.map_or(Ok(()), |refusal| Err(OperationError::Refused(refusal)))

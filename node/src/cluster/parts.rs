@@ -9,12 +9,12 @@ use aeterna_cluster::shard_map::ShardMap;
 use aeterna_repo::PlaceParts;
 
 pub fn place_by(router: Arc<Router>) -> Arc<PlaceParts> {
-    Arc::new(move |own, count| apart(&router.map(), own, count))
+    Arc::new(move |own, count| spread_shards(&router.map(), own, count))
 }
 
 /// Returns `count` shards, with different owners as far as possible. Shards of the repository's own
 /// node come last.
-fn apart(map: &ShardMap, own: u32, count: usize) -> Vec<u32> {
+fn spread_shards(map: &ShardMap, own: u32, count: usize) -> Vec<u32> {
     let mut by_owner: BTreeMap<&NodeName, Vec<u32>> = BTreeMap::new();
     for (number, shard) in (0u32..).zip(map.shards()) {
         if let Some(owner) = shard.owner.as_ref().filter(|_| number != own) {
@@ -65,15 +65,15 @@ mod tests {
         map.apply(Command::Assign { assignments });
         let owner = |shard: &u32| map.shards()[*shard as usize].owner.clone().unwrap();
         for own in 0..11 {
-            let chosen = apart(&map, own, 3);
+            let chosen = spread_shards(&map, own, 3);
             let mut owners: Vec<NodeName> = chosen.iter().chain([&own]).map(owner).collect();
             owners.sort();
             assert_eq!(owners, names, "{own}: {chosen:?}");
-            let mut all = apart(&map, own, 100);
+            let mut all = spread_shards(&map, own, 100);
             all.push(own);
             all.sort_unstable();
             assert_eq!(all, (0..11).collect::<Vec<_>>());
         }
-        assert_eq!(apart(&ShardMap::new(Uuid::nil(), 12), 3, 2), Vec::<u32>::new());
+        assert_eq!(spread_shards(&ShardMap::new(Uuid::nil(), 12), 3, 2), Vec::<u32>::new());
     }
 }

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_cluster::consensus::{RaftDisk, RaftId, RaftNode, Remains};
+use aeterna_cluster::consensus::{DiskContents, RaftDisk, RaftId, RaftNode};
 use aeterna_cluster::gossip::{Facts, GossipConfig, Membership};
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
 use aeterna_cluster::peers::{Peers, PeersConfig, system_clock};
@@ -24,17 +24,17 @@ use aeterna_repo::cold_storage::{ClusterClaim, ColdLimits, ColdStorage, Recovery
 use futures_util::future::join_all;
 use time::OffsetDateTime;
 
-use super::founding;
+use super::restore_guard;
 use super::start::{self, StartError};
-use super::{Cluster, FOLDER, GOSSIP_EVERY, GOSSIP_GRACE, RAFT_FOLDER, start::Known};
+use super::{Cluster, FOLDER, GOSSIP_EVERY, GOSSIP_GRACE, RAFT_FOLDER, start::SavedIdentity};
 use crate::api::json;
 use crate::config::Config;
 use crate::files::write_durably;
 
 /// How long to gossip in search of running nodes.
-const LISTEN: Duration = Duration::from_secs(4);
-const ANSWER: Duration = Duration::from_secs(3);
-const CONNECT: Duration = Duration::from_secs(2);
+const GOSSIP_TIME: Duration = Duration::from_secs(4);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Connections and retained events of the catalog, which is only read here.
 const CATALOG: (u32, u32) = (1, 1);
 
@@ -83,7 +83,7 @@ impl From<aeterna_repo::cold_storage::ColdError> for RecoverError {
 
 /// The source of the new group's shard map.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum MapSource {
     /// The log of the old group on this disk.
     Disk,
     Node(NodeName),
@@ -92,16 +92,16 @@ pub enum Source {
 }
 
 /// A recovery that is prepared. Nothing has been changed yet, and the disk is locked.
-pub struct Recovering {
+pub struct PreparedRecovery {
     disk: RaftDisk,
-    remains: Option<Remains>,
+    remains: Option<DiskContents>,
     folder: PathBuf,
     node: RaftNode,
     cold: ColdStorage,
     claim: ClusterClaim,
     mine: Recovery,
     is_claimed: bool,
-    pub source: Source,
+    pub source: MapSource,
     /// The newest map found.
     pub known: ShardMap,
     /// The map of the new group, with higher epochs.
@@ -111,7 +111,7 @@ pub struct Recovering {
     pub running: BTreeSet<NodeName>,
 }
 
-impl Recovering {
+impl PreparedRecovery {
     /// Checks whether recovery is necessary and possible, without changing anything.
     pub async fn prepare(config: &Config) -> Result<Self, RecoverError> {
         if config.cluster_join.0.is_empty() {
@@ -123,12 +123,12 @@ impl Recovering {
         let claim = match start::known_cluster(&folder, &cold, config).await? {
             Some(claim) => claim,
             // Cold storage was lost, and there is no backup of it.
-            None => founding::claim_of_database(config, &name, start::token(&folder)?)
+            None => restore_guard::claim_of_database(config, &name, start::token(&folder)?)
                 .await?
                 .ok_or(RecoverError::NoCluster)?,
         };
         let disk = RaftDisk::open(&folder.join(RAFT_FOLDER)).await?;
-        match Self::look(config, name, &disk, &cold, &claim, &folder).await {
+        match Self::inspect(config, name, &disk, &cold, &claim, &folder).await {
             Ok(found) => Ok(found.with(disk, cold, claim, folder)),
             Err(error) => {
                 disk.close().await;
@@ -137,16 +137,16 @@ impl Recovering {
         }
     }
 
-    async fn look(
+    async fn inspect(
         config: &Config,
         name: NodeName,
         disk: &RaftDisk,
         cold: &ColdStorage,
         claim: &ClusterClaim,
         folder: &std::path::Path,
-    ) -> Result<Found, RecoverError> {
+    ) -> Result<Findings, RecoverError> {
         let token = start::token(folder)?;
-        let remains = disk.remains(claim.cluster, claim.shards).await?;
+        let remains = disk.contents(claim.cluster, claim.shards).await?;
         let incarnation = remains.as_ref().map_or(0, |remains| remains.incarnation);
         let newest = cold.newest_recovery().await?;
         let number = newest.as_ref().map_or(0, |newest| newest.number);
@@ -159,7 +159,7 @@ impl Recovering {
             }
             later => later.filter(|later| later.founder == token),
         };
-        let around = Around::look(config, &name, claim).await?;
+        let around = RunningNodes::inspect(config, &name, claim).await?;
         around.check(remains.as_ref())?;
         let epochs = epochs(config, cold).await?;
         let (source, known) = around.newest_map(remains.as_ref(), claim);
@@ -171,12 +171,12 @@ impl Recovering {
             founder_name: name.to_string(),
             made_at: OffsetDateTime::now_utc(),
         });
-        let map = known.clone().made_anew(mine.number, &epochs);
+        let map = known.clone().recreated(mine.number, &epochs);
         // The configured address will do: once the node runs, gossip spreads its real one.
         let address = config.cluster_listen.0.to_string();
         let node = RaftNode { name, address };
         let running = around.answered.into_keys().collect();
-        Ok(Found { remains, node, mine, is_claimed, source, known, map, running })
+        Ok(Findings { remains, node, mine, is_claimed, source, known, map, running })
     }
 
     /// Recovers the group. Safe to repeat after an error.
@@ -195,39 +195,39 @@ impl Recovering {
             }
         }
         let number = self.mine.number;
-        self.disk.make_anew(self.node, number, self.map, self.remains.as_ref()).await?;
-        Ok(Known { claim: self.claim, recovery: Some(self.mine) }.write(&self.folder)?)
+        self.disk.recreate(self.node, number, self.map, self.remains.as_ref()).await?;
+        Ok(SavedIdentity { claim: self.claim, recovery: Some(self.mine) }.write(&self.folder)?)
     }
 
     /// Releases the disk without any change.
-    pub async fn give_up(self) {
+    pub async fn abandon(self) {
         self.disk.close().await;
     }
 }
 
-/// The findings of [`Recovering::look`].
-struct Found {
-    remains: Option<Remains>,
+/// The findings of [`PreparedRecovery::inspect`].
+struct Findings {
+    remains: Option<DiskContents>,
     node: RaftNode,
     mine: Recovery,
     is_claimed: bool,
-    source: Source,
+    source: MapSource,
     known: ShardMap,
     map: ShardMap,
     running: BTreeSet<NodeName>,
 }
 
-impl Found {
+impl Findings {
     fn with(
         self,
         disk: RaftDisk,
         cold: ColdStorage,
         claim: ClusterClaim,
         folder: PathBuf,
-    ) -> Recovering {
+    ) -> PreparedRecovery {
         let Self { remains, node, mine, is_claimed, source, known, map, running } = self;
         let voters = remains.as_ref().map(|remains| remains.voters.clone()).unwrap_or_default();
-        Recovering {
+        PreparedRecovery {
             disk,
             remains,
             folder,
@@ -262,20 +262,20 @@ async fn epochs(
     Ok(epochs)
 }
 
-struct Answered {
+struct NodeResponse {
     raft_id: RaftId,
     map: Option<ShardMap>,
     /// Whether it leads and a majority follows it.
     leads: bool,
 }
 
-struct Around {
-    answered: BTreeMap<NodeName, Answered>,
+struct RunningNodes {
+    answered: BTreeMap<NodeName, NodeResponse>,
 }
 
-impl Around {
+impl RunningNodes {
     /// Gossips for a few seconds, then calls every node that was found.
-    async fn look(
+    async fn inspect(
         config: &Config,
         name: &NodeName,
         claim: &ClusterClaim,
@@ -288,7 +288,7 @@ impl Around {
             name: name.clone(),
             keys: keys.clone(),
             tls: start::tls(config)?,
-            connect_timeout: CONNECT,
+            connect_timeout: CONNECT_TIMEOUT,
             clock: system_clock(),
         });
         let peers = peers.map_err(calls)?;
@@ -315,20 +315,20 @@ impl Around {
             ..Facts::default()
         };
         let membership = Membership::start(gossip, facts).await.map_err(StartError::from)?;
-        tokio::time::sleep(LISTEN).await;
+        tokio::time::sleep(GOSSIP_TIME).await;
         let heard_of = membership.peers().borrow().clone();
         drop(membership);
         let others = heard_of.iter().filter(|(other, peer)| *other != name && !peer.gone());
         let asked = others.map(async |(other, peer)| {
             let node = RaftNode { name: other.clone(), address: peer.facts.grpc.clone() };
-            let answered = ask(&peers, &node, RaftId(peer.facts.raft_id)).await;
+            let answered = query_node(&peers, &node, RaftId(peer.facts.raft_id)).await;
             answered.map(|answered| (other.clone(), answered))
         });
         Ok(Self { answered: join_all(asked).await.into_iter().flatten().collect() })
     }
 
     /// Fails if the old group works, or would work if this node were started.
-    fn check(&self, remains: Option<&Remains>) -> Result<(), RecoverError> {
+    fn check(&self, remains: Option<&DiskContents>) -> Result<(), RecoverError> {
         if let Some((leader, _)) = self.answered.iter().find(|(_, node)| node.leads) {
             return Err(RecoverError::Works { leader: leader.clone() });
         }
@@ -346,27 +346,31 @@ impl Around {
     }
 
     /// Returns the newest map of this disk and of the running nodes.
-    fn newest_map(&self, remains: Option<&Remains>, claim: &ClusterClaim) -> (Source, ShardMap) {
+    fn newest_map(
+        &self,
+        remains: Option<&DiskContents>,
+        claim: &ClusterClaim,
+    ) -> (MapSource, ShardMap) {
         let on_disk =
-            remains.and_then(|remains| remains.map.as_ref()).map(|map| (Source::Disk, map));
+            remains.and_then(|remains| remains.map.as_ref()).map(|map| (MapSource::Disk, map));
         let fits = |map: &&ShardMap| {
             map.cluster() == claim.cluster && map.shards().len() == claim.shards as usize
         };
         let others = self.answered.iter().filter_map(|(name, node)| {
-            Some((Source::Node(name.clone()), node.map.as_ref().filter(fits)?))
+            Some((MapSource::Node(name.clone()), node.map.as_ref().filter(fits)?))
         });
         let newest = on_disk.into_iter().chain(others).max_by_key(|(_, map)| map.version());
         match newest.filter(|(_, map)| map.version() > 0) {
             Some((source, map)) => (source, map.clone()),
-            None => (Source::Nothing, ShardMap::new(claim.cluster, claim.shards)),
+            None => (MapSource::Nothing, ShardMap::new(claim.cluster, claim.shards)),
         }
     }
 }
 
 /// Requests a node's map, and finds out whether it leads. For that, it proposes a command that
 /// changes nothing: a leader answers it only after a majority has agreed.
-async fn ask(peers: &Arc<Peers>, node: &RaftNode, raft_id: RaftId) -> Option<Answered> {
-    let map = match peers.pull_map(node, 0, ANSWER).await {
+async fn query_node(peers: &Arc<Peers>, node: &RaftNode, raft_id: RaftId) -> Option<NodeResponse> {
+    let map = match peers.pull_map(node, 0, ANSWER_TIMEOUT).await {
         Ok(map) => map,
         Err(error) => {
             tracing::debug!(%error, "a node does not answer");
@@ -374,12 +378,12 @@ async fn ask(peers: &Arc<Peers>, node: &RaftNode, raft_id: RaftId) -> Option<Ans
         }
     };
     let nothing = Command::AbortMove { shard: ShardId(u32::MAX), seen: Epoch::default() };
-    let proposed = peers.propose(node, &nothing, ANSWER).await;
-    Some(Answered { raft_id, map, leads: matches!(proposed, Ok(Proposed::Applied(_))) })
+    let proposed = peers.propose(node, &nothing, ANSWER_TIMEOUT).await;
+    Some(NodeResponse { raft_id, map, leads: matches!(proposed, Ok(Proposed::Applied(_))) })
 }
 
 /// File with the request of an operator to recover the group at the next start.
-const WANTED_FILE: &str = "recover.json";
+const REQUEST_FILE: &str = "recover.json";
 
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverRefusal {
@@ -448,7 +452,7 @@ impl Cluster {
             let node = RaftNode { name: name.clone(), address };
             let runs = *name == self.name
                 || peer.is_some_and(|peer| peer.alive())
-                || self.peers.pull_map(&node, u64::MAX, ANSWER).await.is_ok();
+                || self.peers.pull_map(&node, u64::MAX, ANSWER_TIMEOUT).await.is_ok();
             (name, runs)
         });
         let asked = join_all(asked).await;
@@ -470,7 +474,7 @@ impl Cluster {
     }
 
     pub fn recover_at_next_start(&self, lost: &[String]) -> Result<(), RecoverRefusal> {
-        let path = self.folder.join(WANTED_FILE);
+        let path = self.folder.join(REQUEST_FILE);
         let written = write_durably(&path, &json(&lost));
         written.map_err(|error| RecoverRefusal::File(format!("{}: {error}", path.display())))
     }
@@ -479,8 +483,8 @@ impl Cluster {
 /// Recovers the group if an operator has requested it. Skips the recovery if the group works again
 /// or a lost voter is back; the node then starts as usual. After other errors, the next start tries
 /// again.
-pub async fn as_asked(config: &Config) -> Result<(), RecoverError> {
-    let path = config.data.join(FOLDER).join(WANTED_FILE);
+pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
+    let path = config.data.join(FOLDER).join(REQUEST_FILE);
     let text = match std::fs::read(&path) {
         Ok(text) => text,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
@@ -494,13 +498,13 @@ pub async fn as_asked(config: &Config) -> Result<(), RecoverError> {
             return Err(StartError::File { path, source }.into());
         }
     };
-    match Recovering::prepare(config).await {
+    match PreparedRecovery::prepare(config).await {
         Ok(found) => {
             let is_lost = |name: &&NodeName| lost.iter().any(|lost| lost == name.as_str());
             let back = found.running.iter().find(is_lost).cloned();
             if let Some(name) = back {
                 tracing::error!(%name, "the Raft group is not recovered: a node that was named as lost is back");
-                found.give_up().await;
+                found.abandon().await;
             } else {
                 found.carry_out().await?;
                 tracing::warn!(

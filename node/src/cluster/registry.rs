@@ -18,7 +18,7 @@ const WRITE_EVERY: Duration = Duration::from_secs(5);
 impl Cluster {
     /// Updates this node's row regularly; the leader also updates the rows of dead nodes. While
     /// draining, [`Self::register`] writes the row instead.
-    pub(super) async fn registers(&self) {
+    pub(super) async fn run_registration(&self) {
         let mut is_told = false;
         loop {
             if self.is_draining() {

@@ -52,7 +52,7 @@ fn write(folder: &Path, map: &ShardMap) -> io::Result<()> {
 
 impl Cluster {
     /// Writes the map to the disk whenever it has changed.
-    pub(super) async fn saves_map(&self) {
+    pub(super) async fn run_map_saver(&self) {
         let mut maps = self.router.watch();
         let mut saved = self.saved_version;
         loop {
@@ -110,7 +110,7 @@ mod tests {
             write(folder.path(), &other).unwrap();
             refused(0, "another cluster");
         }
-        let anew = map.made_anew(2, &BTreeMap::new());
+        let anew = map.recreated(2, &BTreeMap::new());
         write(folder.path(), &anew).unwrap();
         assert_eq!(read(folder.path(), &claim, 2).unwrap(), anew);
         refused(0, "cluster recover");

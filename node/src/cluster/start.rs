@@ -18,7 +18,7 @@ use aeterna_repo::cold_storage::{
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::founding;
+use super::restore_guard;
 use crate::api::json;
 use crate::config::{ColdProvider, Config};
 use crate::files::write_durably;
@@ -177,13 +177,13 @@ pub fn name(config: &Config) -> Result<NodeName, StartError> {
 }
 
 /// The cluster's identity and last recovery, as saved on this disk.
-pub struct Known {
+pub struct SavedIdentity {
     pub claim: ClusterClaim,
     /// The last recovery of the Raft group, if any.
     pub recovery: Option<Recovery>,
 }
 
-impl Known {
+impl SavedIdentity {
     fn read(folder: &Path) -> Result<Option<Self>, StartError> {
         let Some(claim) = read_json(&folder.join(CLAIM_FILE))? else { return Ok(None) };
         Ok(Some(Self { claim, recovery: read_json(&folder.join(RECOVERY_FILE))? }))
@@ -238,7 +238,7 @@ fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, S
 }
 
 /// The cluster's identity, and this disk's role in it.
-pub struct Claimed {
+pub struct ClusterIdentity {
     pub claim: ClusterClaim,
     /// Number of recoveries of the Raft group.
     pub incarnation: u32,
@@ -253,10 +253,10 @@ pub async fn claim(
     cold: &ColdStorage,
     (name, config): (&NodeName, &Config),
     starting: &Starting,
-) -> Result<Claimed, StartError> {
+) -> Result<ClusterIdentity, StartError> {
     fs::create_dir_all(folder).map_err(file_error(folder))?;
     let token = token(folder)?;
-    let mut known = match Known::read(folder)? {
+    let mut known = match SavedIdentity::read(folder)? {
         Some(known) => {
             // An unavailable cold storage must not prevent a start.
             match cold.read_claim().await {
@@ -267,11 +267,11 @@ pub async fn claim(
                 // The bucket is new or was emptied. Claim it before another cluster does.
                 Ok(None) => {
                     tracing::warn!(
-                        "cold storage is nobody's; it is claimed again for this cluster"
+                        "cold storage has no cluster claim; claiming it again for this cluster"
                     );
                     same_cluster(
                         &known.claim,
-                        &claim_patiently(cold, &known.claim, starting).await?,
+                        &claim_with_retries(cold, &known.claim, starting).await?,
                     )?;
                 }
                 Err(error) => {
@@ -281,7 +281,7 @@ pub async fn claim(
             known
         }
         None => {
-            founding::wait_for_restore(cold, config, starting).await?;
+            restore_guard::wait_for_restore(cold, config, starting).await?;
             let mine = ClusterClaim {
                 cluster: Uuid::new_v4(),
                 shards: wanted_shards(config),
@@ -289,8 +289,10 @@ pub async fn claim(
                 founder_name: name.to_string(),
                 made_at: OffsetDateTime::now_utc(),
             };
-            let known =
-                Known { claim: claim_patiently(cold, &mine, starting).await?, recovery: None };
+            let known = SavedIdentity {
+                claim: claim_with_retries(cold, &mine, starting).await?,
+                recovery: None,
+            };
             check_conditions(cold).await?;
             known.write(folder)?;
             known
@@ -302,7 +304,7 @@ pub async fn claim(
     // After a recovery, the group already exists with its map; creating it again would begin with
     // an empty one.
     let is_founder = known.claim.founder == token && incarnation == 0;
-    Ok(Claimed { claim: known.claim, incarnation, is_founder })
+    Ok(ClusterIdentity { claim: known.claim, incarnation, is_founder })
 }
 
 /// Returns the cluster that has claimed cold storage, if any. Fails if this disk belongs to another
@@ -314,7 +316,7 @@ pub async fn known_cluster(
 ) -> Result<Option<ClusterClaim>, StartError> {
     fs::create_dir_all(folder).map_err(file_error(folder))?;
     let Some(there) = cold.read_claim().await? else { return Ok(None) };
-    if let Some(known) = Known::read(folder)? {
+    if let Some(known) = SavedIdentity::read(folder)? {
         same_cluster(&known.claim, &there)?;
     }
     same_shards(&there, config)?;
@@ -353,7 +355,7 @@ async fn check_conditions(cold: &ColdStorage) -> Result<(), ColdError> {
 }
 
 /// Waits for cold storage to answer, as it may be started together with the nodes.
-async fn claim_patiently(
+async fn claim_with_retries(
     cold: &ColdStorage,
     mine: &ClusterClaim,
     starting: &Starting,

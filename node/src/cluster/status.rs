@@ -23,7 +23,7 @@ struct Counts {
 }
 
 /// Consistent inputs of a status report.
-struct View {
+struct StatusInputs {
     map: std::sync::Arc<ShardMap>,
     peers: std::sync::Arc<BTreeMap<NodeName, Peer>>,
     voters: BTreeSet<String>,
@@ -33,8 +33,8 @@ struct View {
 }
 
 impl Cluster {
-    fn view(&self) -> View {
-        View {
+    fn view(&self) -> StatusInputs {
+        StatusInputs {
             map: self.map(),
             peers: self.peers(),
             voters: self.raft().voters.into_iter().collect(),
@@ -94,10 +94,10 @@ impl Cluster {
     fn raft(&self) -> Raft {
         let status = self.consensus.status();
         if !status.is_member() || status.removed {
-            return outside("outside", &self.peers());
+            return raft_from_gossip("outside", &self.peers());
         }
         if status.role == Role::Waiting {
-            return outside("waiting", &self.peers());
+            return raft_from_gossip("waiting", &self.peers());
         }
         // A leader without the support of a majority cannot decide anything.
         let is_alone = status.is_leader() && !leads(&status);
@@ -168,14 +168,14 @@ impl Cluster {
             map_version: view.map.version(),
             refused_calls: Refusal::ALL
                 .into_iter()
-                .map(|reason| (word(reason), self.guard.refused(reason)))
+                .map(|reason| (label(reason), self.guard.refused(reason)))
                 .collect(),
             refused_packets: self
                 .membership
                 .counters()
                 .refused
                 .into_iter()
-                .map(|(reason, count)| (word(reason), count))
+                .map(|(reason, count)| (label(reason), count))
                 .collect(),
         }
     }
@@ -186,7 +186,7 @@ impl Cluster {
 }
 
 /// Returns the state of the Raft group as its members gossip it, for a node that is not a member.
-fn outside(role: &str, peers: &BTreeMap<NodeName, Peer>) -> Raft {
+fn raft_from_gossip(role: &str, peers: &BTreeMap<NodeName, Peer>) -> Raft {
     let alive = || peers.iter().filter(|(_, peer)| peer.alive());
     let term = alive().map(|(_, peer)| peer.facts.group.term).max().unwrap_or(0);
     let leader = alive().find(|(_, peer)| peer.facts.group.leads && peer.facts.group.term == term);
@@ -204,7 +204,7 @@ fn outside(role: &str, peers: &BTreeMap<NodeName, Peer>) -> Raft {
 }
 
 /// Explains the consequences of a missing leader, and the remedy.
-fn without_leader(nodes: &[Node], raft: &Raft) -> String {
+fn no_leader_warning(nodes: &[Node], raft: &Raft) -> String {
     let runs = |name: &String| {
         let mut named = nodes.iter().filter(|node| node.name == *name);
         named.any(|node| !matches!(node.state.as_str(), "dead" | "left"))
@@ -225,7 +225,7 @@ fn without_leader(nodes: &[Node], raft: &Raft) -> String {
 }
 
 /// Returns a warning if a voter has lost its disk.
-fn without_disk(raft: &Raft) -> Option<String> {
+fn lost_disk_warning(raft: &Raft) -> Option<String> {
     (!raft.lost_voters.is_empty()).then(|| {
         format!(
             "{}: the disk is lost that votes in the Raft group; another node gets the vote, and until then no other \
@@ -236,7 +236,7 @@ fn without_disk(raft: &Raft) -> Option<String> {
 }
 
 /// Returns the lower-case name of an enum variant, as a metric label.
-fn word(reason: impl std::fmt::Debug) -> String {
+fn label(reason: impl std::fmt::Debug) -> String {
     format!("{reason:?}").to_ascii_lowercase()
 }
 
@@ -244,7 +244,7 @@ const SHARD_STATES: [&str; 6] =
     ["serving", "suspected", "read-only", "restoring", "unavailable", "unassigned"];
 const NODE_STATES: [&str; 6] = ["alive", "suspected", "joining", "draining", "left", "dead"];
 
-impl View {
+impl StatusInputs {
     fn nodes(&self) -> Vec<Node> {
         let members = self.map.members().keys();
         let mut counts: BTreeMap<&NodeName, Counts> =
@@ -333,7 +333,7 @@ impl View {
     }
 }
 
-impl View {
+impl StatusInputs {
     /// Returns why a shard has fewer copies than configured, if so.
     fn missing_copies(&self, shard: &shard_map::Shard) -> Option<String> {
         let missing = self.copies.saturating_sub(1 + shard.replicas.len());
@@ -408,9 +408,9 @@ impl Cluster {
             }
         }
         if raft.leader.is_none() {
-            yellow(without_leader(nodes, raft));
+            yellow(no_leader_warning(nodes, raft));
         }
-        without_disk(raft).into_iter().for_each(&mut yellow);
+        lost_disk_warning(raft).into_iter().for_each(&mut yellow);
         let used =
             |node: &Node| DiskSpace { total: node.disk_total, free: node.disk_free }.used_percent();
         let critical = |node: &&Node| used(node) >= self.disk_critical_percent;
@@ -439,7 +439,7 @@ impl Cluster {
             ));
         }
         certificates::warnings().into_iter().for_each(&mut yellow);
-        let troubles = [self.uploads_waiting(), self.cold_trouble(), self.clocks_off()];
+        let troubles = [self.uploads_waiting(), self.cold_storage_warning(), self.clocks_off()];
         troubles.into_iter().flatten().for_each(yellow);
         (health, reasons)
     }
@@ -473,7 +473,7 @@ impl Cluster {
         ))
     }
 
-    fn cold_trouble(&self) -> Option<String> {
+    fn cold_storage_warning(&self) -> Option<String> {
         let trouble = self.cold.trouble()?;
         let (verb, seconds) = (trouble.action.verb(), trouble.lasts.as_secs());
         Some(format!(

@@ -38,7 +38,7 @@ impl Unreachable {
 
 impl Cluster {
     /// Calls all other nodes in turn, forever.
-    pub(super) async fn calls_others(&self) {
+    pub(super) async fn probe_peers(&self) {
         let mut last: Option<NodeName> = None;
         loop {
             tokio::time::sleep(CALL_EVERY).await;

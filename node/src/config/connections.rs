@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_shown_is_read_again() {
+    fn connections_round_trip() {
         let text = r#"[{url = "https://git.example.com/acme", include = ["api-*"], permissions = "forge"}]"#;
         let read = Connections::parse(text, None).unwrap();
         assert_eq!(read.0[0].request().permissions, Some(Permissions::Forge));

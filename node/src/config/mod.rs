@@ -3,10 +3,10 @@
 mod connections;
 mod file;
 mod manager;
-mod nearest;
 mod reference;
 mod settings;
 mod show;
+mod suggest;
 mod values;
 
 use std::collections::BTreeMap;
@@ -16,10 +16,10 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
 pub use connections::ConfiguredConnection;
-pub use nearest::suggestion;
 pub use reference::reference;
 pub use settings::{Config, KEYS, Key, folder};
 pub use show::{show_json, show_text};
+pub use suggest::suggestion;
 pub use values::{ColdProvider, ListenAddress, LogFormat};
 
 pub const CONFIG_VARIABLE: &str = "AETERNA_CONFIG";
@@ -121,7 +121,7 @@ fn load_from(
         loaded.apply_flag(flag)?;
     }
     loaded.config.complete();
-    loaded.listen_where_others_look();
+    loaded.listen_at_advertised_address();
     if loaded.sources.contains_key(SYNC_INTERVAL) && !loaded.sources.contains_key(QUIET_INTERVAL) {
         loaded.config.quiet_sync_interval_seconds = loaded.config.sync_interval_seconds;
     }
@@ -218,7 +218,7 @@ impl Loaded {
 
     /// Makes listeners without an explicit address use the advertised one. If that is IPv6, a listener on all addresses
     /// accepts both IP versions.
-    fn listen_where_others_look(&mut self) {
+    fn listen_at_advertised_address(&mut self) {
         let Some(address) = self.config.pod_ip.0 else { return };
         let Config { listen, operations_listen, cluster_listen, cluster_gossip, .. } =
             &mut self.config;

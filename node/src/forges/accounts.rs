@@ -17,7 +17,7 @@ use time::{Duration, OffsetDateTime};
 use tokio::runtime::Handle;
 use uuid::Uuid;
 
-use super::issues::{AT_ONCE, LONGEST_READING, digest, failure};
+use super::issues::{AT_ONCE, MAX_READ_TIME, digest, failure};
 use super::{Forges, caller_of};
 use crate::api::connections::ConnectionFilter;
 use crate::cluster::id_here;
@@ -25,17 +25,17 @@ use crate::cluster::id_here;
 /// Prefix of the documents' addresses, followed by the id of the connection.
 pub(super) const PREFIX: &str = "accounts/";
 /// How often an account is queried, as forges do not report changes.
-const ASK_EVERY: Duration = Duration::days(1);
+const QUERY_INTERVAL: Duration = Duration::days(1);
 /// Accounts to query before progress is saved.
 const BATCH: usize = 100;
 
 /// The accounts read so far, by login name.
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct Cursor(BTreeMap<String, Asked>);
+struct Cursor(BTreeMap<String, AccountRecord>);
 
 /// The last response about an account.
 #[derive(Debug, Serialize, Deserialize)]
-struct Asked {
+struct AccountRecord {
     /// Time of the query, in seconds since 1970.
     at: i64,
     /// Digest of the resulting document; `None` if the account does not exist.
@@ -135,7 +135,7 @@ impl Accounts {
             if into.is_stopped() {
                 return Err(ManagerError::ShuttingDown);
             }
-            if started.elapsed() > LONGEST_READING {
+            if started.elapsed() > MAX_READ_TIME {
                 return Ok(false);
             }
             let asked = stream::iter(batch)
@@ -163,7 +163,7 @@ impl Accounts {
                     }
                     new.into_iter().for_each(|new| into.put(new));
                 }
-                cursor.0.insert(login.clone(), Asked { at, document });
+                cursor.0.insert(login.clone(), AccountRecord { at, document });
             }
             into.reached(cursor.text())?;
             has_read = true;
@@ -213,7 +213,7 @@ impl Cursor {
     fn is_due(&self, login: &str) -> bool {
         let asked =
             self.0.get(login).and_then(|asked| OffsetDateTime::from_unix_timestamp(asked.at).ok());
-        asked.is_none_or(|asked| OffsetDateTime::now_utc() - asked > ASK_EVERY)
+        asked.is_none_or(|asked| OffsetDateTime::now_utc() - asked > QUERY_INTERVAL)
     }
 }
 

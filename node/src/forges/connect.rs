@@ -1,14 +1,14 @@
 //! Connects and disconnects forges: detects their kind, and installs webhooks.
 
 use aeterna_access::Caller;
-use aeterna_forge::{Address, AddressError, Forge, Kind, Listed};
+use aeterna_forge::{Address, AddressError, Forge, Kind, ListedRepository};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{Connection, NewConnection};
 use tokio::sync::Notify;
 use url::Url;
 use uuid::Uuid;
 
-use super::look::LookError;
+use super::scan::ScanError;
 use super::{Filter, Forges, caller_of, filter_of};
 use crate::api::connections::{ConnectRequest, ConnectionFilter, Permissions};
 
@@ -32,7 +32,7 @@ pub enum ConnectError {
     Manager(#[from] ManagerError),
 }
 
-fn wrong(parameter: &'static str, detail: impl ToString) -> ConnectError {
+fn invalid_parameter(parameter: &'static str, detail: impl ToString) -> ConnectError {
     ConnectError::Request { parameter, detail: detail.to_string() }
 }
 
@@ -41,13 +41,13 @@ pub struct Connecting {
     pub connection: Connection,
     pub is_new: bool,
     /// The first page of its repositories.
-    pub listed: Vec<Listed>,
+    pub listed: Vec<ListedRepository>,
 }
 
-struct Found {
+struct DetectedForge {
     address: Address,
     forge: Box<dyn Forge>,
-    listed: Vec<Listed>,
+    listed: Vec<ListedRepository>,
 }
 
 impl Forges {
@@ -59,9 +59,9 @@ impl Forges {
         request: &ConnectRequest,
     ) -> Result<Connecting, ConnectError> {
         if let Err(glob) = Filter::new(&request.filter.of(ConnectionFilter::default())) {
-            return Err(wrong("filter", format!("{glob:?} is no glob")));
+            return Err(invalid_parameter("filter", format!("{glob:?} is no glob")));
         }
-        let Found { address, forge, listed } = self.find(caller, request).await?;
+        let DetectedForge { address, forge, listed } = self.find(caller, request).await?;
         let catalog = self.manager.catalog();
         let known = catalog.connections(Some(&caller.tenant)).await.map_err(ManagerError::from)?;
         let url = address.to_string();
@@ -73,9 +73,9 @@ impl Forges {
         let before = known.into_iter().find(is_it);
         let filter = request.filter.of(before.as_ref().map(filter_of).unwrap_or_default());
         let by_forge = request.permissions == Some(Permissions::Forge);
-        if by_forge && !address.kind.tells_readers() {
+        if by_forge && !address.kind.reveals_readers() {
             let detail = format!("{} does not tell who may read what", address.kind);
-            return Err(wrong("permissions", detail));
+            return Err(invalid_parameter("permissions", detail));
         }
         let new = NewConnection {
             tenant: caller.tenant.clone(),
@@ -110,7 +110,7 @@ impl Forges {
         if let Some(url) = self.webhook_url(connection) {
             let forge = self.open_connection(connection).await;
             let removed = match forge {
-                Ok(forge) => forge.remove_webhook(&url).await.map_err(LookError::from),
+                Ok(forge) => forge.remove_webhook(&url).await.map_err(ScanError::from),
                 Err(error) => Err(error),
             };
             if let Err(error) = removed {
@@ -148,7 +148,8 @@ impl Forges {
                 }
             }
             left = failed;
-            if !left.is_empty() && !self.goes_on_after(super::look::RETRIES.0, &Notify::new()).await
+            if !left.is_empty()
+                && !self.wait_unless_stopped(super::scan::RETRIES.0, &Notify::new()).await
             {
                 return;
             }
@@ -177,10 +178,16 @@ impl Forges {
     }
 
     /// Determines kind and address of the requested forge by querying it.
-    async fn find(&self, caller: &Caller, request: &ConnectRequest) -> Result<Found, ConnectError> {
-        let in_url = |error: AddressError| wrong("url", error);
+    async fn find(
+        &self,
+        caller: &Caller,
+        request: &ConnectRequest,
+    ) -> Result<DetectedForge, ConnectError> {
+        let in_url = |error: AddressError| invalid_parameter("url", error);
         let known = match &request.kind {
-            Some(kind) => Some(kind.parse::<Kind>().map_err(|error| wrong("kind", error))?),
+            Some(kind) => {
+                Some(kind.parse::<Kind>().map_err(|error| invalid_parameter("kind", error))?)
+            }
             None => {
                 // Parsing finds the host independently of the kind.
                 let server = self.address(Kind::Gitlab, &request.url).map_err(in_url)?.server;
@@ -206,7 +213,7 @@ impl Forges {
             let kind = address.kind;
             let answered = match self.open(caller, &address).await {
                 Ok(forge) => {
-                    forge.page(None).await.map(|page| (forge, page)).map_err(LookError::from)
+                    forge.page(None).await.map(|page| (forge, page)).map_err(ScanError::from)
                 }
                 Err(error) => Err(error),
             };
@@ -216,12 +223,12 @@ impl Forges {
                 {
                     let refused =
                         "issues are read from GitHub, GitLab and Gitea alone: leave this out";
-                    return Err(wrong("issues", refused));
+                    return Err(invalid_parameter("issues", refused));
                 }
                 Ok((forge, page)) => {
-                    return Ok(Found { address, forge, listed: page.repositories });
+                    return Ok(DetectedForge { address, forge, listed: page.repositories });
                 }
-                Err(error @ LookError::Forge(_)) if !error.is_silence() => {
+                Err(error @ ScanError::Forge(_)) if !error.is_no_response() => {
                     // Report only the first error of each kind, which belongs to the shortest path.
                     if !reasons.iter().any(|(of, _)| *of == kind) {
                         let prefix =

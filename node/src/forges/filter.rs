@@ -1,6 +1,6 @@
 //! Selects the repositories of a forge that are added.
 
-use aeterna_forge::Listed;
+use aeterna_forge::ListedRepository;
 use aeterna_index::query::{NameMatch, NameMatcher};
 
 use crate::api::connections::ConnectionFilter;
@@ -25,7 +25,7 @@ impl<'a> Filter<'a> {
     }
 
     /// Returns whether to add a repository. Empty ones are added after their first push.
-    pub fn passes(&self, listed: &Listed) -> bool {
+    pub fn passes(&self, listed: &ListedRepository) -> bool {
         let is_named =
             |matchers: &[NameMatcher]| matchers.iter().any(|one| one.is_match(&listed.name));
         let has_topic =
@@ -44,17 +44,17 @@ impl<'a> Filter<'a> {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use aeterna_forge::ShownTo;
+    use aeterna_forge::Visibility;
 
     use super::*;
 
-    fn passes(change: impl Fn(&mut ConnectionFilter, &mut Listed)) -> bool {
+    fn passes(change: impl Fn(&mut ConnectionFilter, &mut ListedRepository)) -> bool {
         let mut filter = ConnectionFilter::default();
-        let mut listed = Listed {
+        let mut listed = ListedRepository {
             id: "7".to_owned(),
             name: "acme/api-server".to_owned(),
             url: "https://git.example.com/acme/api-server.git".to_owned(),
-            shown_to: ShownTo::Members,
+            shown_to: Visibility::Members,
             fork: true,
             archived: true,
             empty: false,
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_excluded_passes() {
+    fn repositories_pass_unless_excluded() {
         assert!(passes(|_, _| {}));
         assert!(!passes(|_, listed| listed.empty = true));
         assert!(!passes(|filter, _| filter.no_forks = true));

@@ -12,7 +12,7 @@ use crate::api::connections::ConnectionFilter;
 use crate::cluster::{Place, id_here};
 
 /// Interval at which the catalog is checked for changes.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Changes per query.
 const PAGE: u32 = 500;
 
@@ -31,7 +31,7 @@ impl Forges {
                     }
                 }
             }
-            if !self.goes_on_after(LOOK_EVERY, &self.told).await {
+            if !self.wait_unless_stopped(POLL_INTERVAL, &self.told).await {
                 return;
             }
         }

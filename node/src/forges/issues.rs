@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration as Time, Instant};
 
-use aeterna_forge::{Comment, Forge, Listed, Names, Ticket as Told, Tickets};
+use aeterna_forge::{Comment, Forge, ListedRepository, Names, Ticket as ForgeTicket, Tickets};
 use aeterna_index::{Ticket, TicketKind};
 use aeterna_repo::git::{Document, DocumentText, GitError};
 use aeterna_repo::{DocumentSink, DocumentSource, Documents, ManagerError, Wiki};
@@ -22,13 +22,13 @@ use time::{Duration, OffsetDateTime};
 use tokio::runtime::Handle;
 use uuid::Uuid;
 
-use self::inventory::{Inventory, WHEN_QUIET};
+use self::inventory::{Inventory, QUIET_INTERVAL_SECONDS};
 use super::Forges;
 use super::accounts::{self, Accounts};
 use super::names::Renamed;
 
 /// Time after which the issues read so far are indexed before more are read.
-pub(super) const LONGEST_READING: Time = Time::from_secs(60);
+pub(super) const MAX_READ_TIME: Time = Time::from_secs(60);
 /// Maximal delay with which changes appear in a forge's lists.
 const SETTLES_IN: Duration = Duration::seconds(5);
 /// Limit of concurrent requests for comments and accounts.
@@ -69,11 +69,11 @@ struct Cursor {
     inventory: Inventory,
 }
 
-struct Source {
+struct IssueSource {
     forges: Arc<Forges>,
     connection: Uuid,
     forge: Box<dyn Forge>,
-    repository: Listed,
+    repository: ListedRepository,
     runtime: Handle,
     /// Whether new accounts participate in the issues.
     has_new_accounts: AtomicBool,
@@ -102,11 +102,11 @@ impl DocumentSource for Issues {
             let opened = runtime.block_on(Accounts::open(forges, connection, runtime.clone()));
             return Ok(Box::new(opened?));
         }
-        Ok(Box::new(runtime.block_on(Source::open(forges, address, runtime.clone()))?))
+        Ok(Box::new(runtime.block_on(IssueSource::open(forges, address, runtime.clone()))?))
     }
 }
 
-impl Documents for Source {
+impl Documents for IssueSource {
     fn read(
         &self,
         cursor: Option<&str>,
@@ -117,7 +117,7 @@ impl Documents for Source {
             if self.has_new_accounts.load(Ordering::Relaxed)
                 && let Err(error) = self.forges.read_accounts(self.connection).await
             {
-                tracing::warn!(%error, "new users of a forge are found later");
+                tracing::warn!(%error, "the scan for new accounts of a forge is postponed");
             }
             read
         })
@@ -152,7 +152,7 @@ impl Cursor {
     }
 }
 
-impl Source {
+impl IssueSource {
     async fn open(
         forges: Arc<Forges>,
         address: &str,
@@ -189,7 +189,7 @@ impl Source {
         mut cursor: Cursor,
         into: &mut dyn DocumentSink,
     ) -> Result<bool, ManagerError> {
-        self.read_told(&mut cursor, into).await?;
+        self.read_reported(&mut cursor, into).await?;
         self.follow_names(&mut cursor, into).await?;
         let (started, before) = (Instant::now(), cursor.clone());
         let last = (before.last, before.last_pull.unwrap_or(before.last));
@@ -203,12 +203,12 @@ impl Source {
                 true => self.take_inventory(&mut cursor, now(), into).await,
             };
             match read {
-                Ok(()) if is_current && !cursor.inventory.is_going_on() => return Ok(true),
-                Ok(()) if started.elapsed() < LONGEST_READING => {}
+                Ok(()) if is_current && !cursor.inventory.is_in_progress() => return Ok(true),
+                Ok(()) if started.elapsed() < MAX_READ_TIME => {}
                 Ok(()) => return Ok(false),
                 // The forge may have a rate limit. Index what was read so far, and continue later.
                 Err(error @ ManagerError::Git(GitError::Fetch { .. })) if is_current => {
-                    tracing::info!(%error, "deleted issues are looked for later");
+                    tracing::info!(%error, "the search for deleted issues is postponed");
                     return Ok(true);
                 }
                 Err(_) if cursor.unfinished != before.unfinished && !into.is_stopped() => {
@@ -221,7 +221,7 @@ impl Source {
 
     /// Reads the issues that webhooks have reported. Lists do not include an issue whose comment
     /// was edited or deleted.
-    async fn read_told(
+    async fn read_reported(
         &self,
         cursor: &mut Cursor,
         into: &mut dyn DocumentSink,
@@ -230,7 +230,7 @@ impl Source {
         // The cursor has been saved since, so these messages are done.
         let known = std::mem::take(&mut cursor.told);
         catalog.forget_told(self.connection, &self.repository.id, &known).await?;
-        for (key, message) in self.told().await? {
+        for (key, message) in self.run_query().await? {
             if into.is_stopped() {
                 return Err(ManagerError::ShuttingDown);
             }
@@ -310,12 +310,12 @@ impl Source {
         Ok(())
     }
 
-    async fn told(&self) -> Result<BTreeMap<u64, Uuid>, ManagerError> {
+    async fn run_query(&self) -> Result<BTreeMap<u64, Uuid>, ManagerError> {
         let catalog = self.forges.manager.catalog();
         Ok(catalog.told_issues(self.connection, &self.repository.id).await?)
     }
 
-    async fn one(&self, key: u64) -> Result<Option<Told>, ManagerError> {
+    async fn one(&self, key: u64) -> Result<Option<ForgeTicket>, ManagerError> {
         let found = self.tickets()?.one(&self.repository, key).await;
         found.map_err(|error| self.failed(&error))
     }
@@ -369,7 +369,7 @@ impl Source {
         Ok(is_last)
     }
 
-    async fn comments(&self, told: &Told) -> Result<Vec<Comment>, ManagerError> {
+    async fn comments(&self, told: &ForgeTicket) -> Result<Vec<Comment>, ManagerError> {
         match told.comments {
             0 => Ok(Vec::new()),
             _ => {
@@ -410,15 +410,15 @@ impl Source {
     }
 
     async fn is_other_than(&self, cursor: &Cursor) -> Result<bool, ManagerError> {
-        let goes_on = cursor.unfinished.is_some() || cursor.inventory.is_going_on();
+        let goes_on = cursor.unfinished.is_some() || cursor.inventory.is_in_progress();
         if goes_on || cursor.since.is_none() || cursor.wants_names() {
             return Ok(true);
         }
-        let told = self.told().await?;
+        let told = self.run_query().await?;
         if told.iter().any(|(key, message)| cursor.told.get(key) != Some(message)) {
             return Ok(true);
         }
-        let is_known = |told: &Told| {
+        let is_known = |told: &ForgeTicket| {
             let seen = cursor.seen.get(&told.key);
             seen.is_some_and(|(changed, _)| *changed == told.updated_at.unix_timestamp())
         };
@@ -436,7 +436,7 @@ impl Source {
         }
         let total = self.tickets()?.count(&self.repository).await;
         Ok(match total.map_err(|error| self.failed(&error))? {
-            None => cursor.inventory.is_due(now(), WHEN_QUIET),
+            None => cursor.inventory.is_due(now(), QUIET_INTERVAL_SECONDS),
             total => total != cursor.total,
         })
     }
@@ -469,14 +469,14 @@ fn author(path: &str) -> Option<String> {
 }
 
 /// Returns the participants in an issue, in lower case.
-fn logins(told: &Told, comments: &[Comment]) -> BTreeSet<String> {
+fn logins(told: &ForgeTicket, comments: &[Comment]) -> BTreeSet<String> {
     let all = comments.iter().map(|comment| &comment.author).chain([&told.author]);
     all.filter(|login| !login.is_empty()).map(|login| login.to_lowercase()).collect()
 }
 
 /// Creates the document. Its text has the title and number in the first line, then everything that
 /// people wrote.
-fn document(told: &Told, comments: &[Comment]) -> Document {
+fn document(told: &ForgeTicket, comments: &[Comment]) -> Document {
     let kind = if told.is_pull { TicketKind::PullRequest } else { TicketKind::Issue };
     let ticket = Ticket {
         kind,

@@ -7,15 +7,15 @@ use aeterna_forge::Kind;
 use aeterna_repo::catalog::{Connection, Followed, Problem};
 use time::{Duration, OffsetDateTime};
 
-use super::look::Word;
+use super::scan::RepositoryStatus;
 
 /// If at least this many private repositories disappear at once, and they are at least half of all,
 /// the credential is the likely cause.
-const DOUBTED: usize = 2;
+const SUSPICIOUS_COUNT: usize = 2;
 /// How long such repositories stay, unless the forge lists them again.
-const STAY: Duration = Duration::days(7);
+const GRACE_PERIOD: Duration = Duration::days(7);
 
-pub(super) struct Missing<'a> {
+pub(super) struct MissingRepositories<'a> {
     connection: &'a Connection,
     /// Number of private repositories before the query.
     private: usize,
@@ -34,7 +34,7 @@ fn now() -> i64 {
     OffsetDateTime::now_utc().unix_timestamp() * 1000
 }
 
-impl<'a> Missing<'a> {
+impl<'a> MissingRepositories<'a> {
     pub(super) fn count(known: &HashMap<String, Followed>) -> usize {
         known.values().filter(|one| is_private(one)).count()
     }
@@ -43,10 +43,11 @@ impl<'a> Missing<'a> {
         Self { connection, private, all: Vec::new() }
     }
 
-    /// Returns whether to ask the forge about a repository that its list lacks. Those in [`STAY`]
+    /// Returns whether to ask the forge about a repository that its list lacks. Those in [`GRACE_PERIOD`]
     /// are skipped.
     pub(super) fn is_due(known: &Followed) -> bool {
-        let stays = |since| now() - since < i64::try_from(STAY.whole_milliseconds()).unwrap_or(0);
+        let stays =
+            |since| now() - since < i64::try_from(GRACE_PERIOD.whole_milliseconds()).unwrap_or(0);
         known.connected.wanted && !missing_since(known).is_some_and(stays)
     }
 
@@ -54,17 +55,17 @@ impl<'a> Missing<'a> {
         self.all.push(known);
     }
 
-    pub(super) fn words(self) -> Vec<(Option<Followed>, Word)> {
+    pub(super) fn into_statuses(self) -> Vec<(Option<Followed>, RepositoryStatus)> {
         let private = self.all.iter().filter(|one| is_private(one)).count();
         // A list is edited by hand, so missing lines are intended.
         let is_doubted = self.connection.kind != Kind::List.as_str()
-            && private >= DOUBTED
+            && private >= SUSPICIOUS_COUNT
             && private * 2 >= self.private;
         let Self { connection, all, .. } = self;
         let word = |known: Followed| {
             let word = match is_doubted && is_private(&known) {
-                true => Word::untold(connection, &known.connected, doubt()),
-                false => Word::gone(connection, &known.connected),
+                true => RepositoryStatus::unconfirmed(connection, &known.connected, doubt()),
+                false => RepositoryStatus::gone(connection, &known.connected),
             };
             (Some(known), word)
         };
@@ -76,7 +77,7 @@ fn doubt() -> Problem {
     let reason = format!(
         "the forge answers 404 for it and for most other private repositories: does the credential see less than before? \
          It stays for {} days, unless `aeterna repo rm` removes it",
-        STAY.whole_days()
+        GRACE_PERIOD.whole_days()
     );
     Problem { reason, missing_since: Some(now()) }
 }

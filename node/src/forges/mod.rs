@@ -1,7 +1,7 @@
 //! Follows connected forges: adds, updates and removes repositories as their forges do.
 //!
 //! One node at a time lists the repositories of a forge and stores the result in the catalog
-//! (`look`). Every node then updates the repositories of its own shards accordingly (`follow`).
+//! (`scan`). Every node then updates the repositories of its own shards accordingly (`follow`).
 //! Each step can be repeated, so a node may stop at any time.
 
 mod accounts;
@@ -9,9 +9,9 @@ mod connect;
 mod filter;
 mod follow;
 mod issues;
-mod look;
 mod missing;
 mod names;
+mod scan;
 mod texts;
 
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use aeterna_access::token::Secret;
 use aeterna_access::{Caller, SignIn};
-use aeterna_forge::Answers;
+use aeterna_forge::ResponseCache;
 use aeterna_forge::webhook::{Event, Message};
 use aeterna_index::RepositoryId;
 use aeterna_repo::catalog::{Connection, JobKind};
@@ -37,7 +37,7 @@ use crate::cluster::Cluster;
 use crate::config::{Config, ConfiguredConnection};
 
 /// Time limit for querying a forge about one repository.
-const LOOK_DEADLINE: Duration = Duration::from_secs(60);
+const SCAN_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct Forges {
     manager: Arc<RepoManager>,
@@ -51,9 +51,9 @@ pub struct Forges {
     public_url: Option<String>,
     configured: Vec<ConfiguredConnection>,
     /// Cached responses of forges, for conditional requests.
-    answers: Answers,
+    answers: ResponseCache,
     /// Cached read permissions, with the time of the query.
-    readers: Mutex<look::KnownReaders>,
+    readers: Mutex<scan::ReaderCache>,
     /// Wakes the task that queries forges.
     asked: Notify,
     /// Wakes the task that updates repositories.
@@ -77,7 +77,7 @@ impl Forges {
             readers_last: Duration::from_secs(config.forge_permissions_seconds),
             public_url: config.public_url.0.clone(),
             configured: config.connections.0.clone(),
-            answers: Answers::default(),
+            answers: ResponseCache::default(),
             readers: Mutex::default(),
             asked: Notify::new(),
             told: Notify::new(),
@@ -87,7 +87,7 @@ impl Forges {
 
     /// Queries and follows forges until the node stops.
     pub async fn run(self: Arc<Self>) {
-        tokio::join!(self.connect_configured(), self.look_at_all(), self.follow());
+        tokio::join!(self.connect_configured(), self.run_scans(), self.follow());
     }
 
     /// Returns the secrets that sign a connection's webhooks. During a rotation of keys there are
@@ -100,13 +100,13 @@ impl Forges {
     pub async fn heard(&self, connection: Uuid, message: Message) -> Result<(), ManagerError> {
         let Message { event, repository, ticket } = message;
         match (event, repository) {
-            (Event::Pushed, Some(repository)) => self.pushed(connection, &repository).await,
-            (Event::Changed, Some(repository)) => self.changed(connection, &repository).await,
+            (Event::Pushed, Some(repository)) => self.on_push(connection, &repository).await,
+            (Event::Changed, Some(repository)) => self.on_change(connection, &repository).await,
             (Event::Discussed, Some(repository)) => {
-                self.discussed(connection, &repository, ticket).await
+                self.on_discussion(connection, &repository, ticket).await
             }
             (Event::Renamed, Some(repository)) => {
-                self.discussed(connection, &repository, Some(issues::NAMES)).await
+                self.on_discussion(connection, &repository, Some(issues::NAMES)).await
             }
             (Event::Pushed, None) => self.look_at(connection, false).await,
             (Event::Changed, None) | (Event::Shared, _) => self.look_at(connection, true).await,
@@ -115,27 +115,27 @@ impl Forges {
     }
 
     /// Fetches a repository after a push. An unknown repository may be new, and is looked up.
-    async fn pushed(&self, connection: Uuid, forge_id: &str) -> Result<(), ManagerError> {
+    async fn on_push(&self, connection: Uuid, forge_id: &str) -> Result<(), ManagerError> {
         match self.manager.catalog().repository_of(connection, forge_id).await? {
             Some(id) => self.sync(id).await,
-            None => self.changed(connection, forge_id).await,
+            None => self.on_change(connection, forge_id).await,
         }
     }
 
     /// Queries a forge about a changed repository, or about all of them if that fails.
-    async fn changed(&self, connection: Uuid, forge_id: &str) -> Result<(), ManagerError> {
-        let looked = tokio::time::timeout(LOOK_DEADLINE, self.look_at_one(connection, forge_id));
+    async fn on_change(&self, connection: Uuid, forge_id: &str) -> Result<(), ManagerError> {
+        let looked = tokio::time::timeout(SCAN_TIMEOUT, self.scan_repository(connection, forge_id));
         let error = match looked.await {
             Ok(Ok(())) => return Ok(()),
             Ok(Err(error)) => error.to_string(),
             Err(elapsed) => elapsed.to_string(),
         };
-        tracing::info!(error, "a repository is looked for among all of its forge");
+        tracing::info!(error, "cannot query one repository; scanning the whole forge instead");
         self.look_at(connection, false).await
     }
 
     /// Reads changed issues of a repository. The issue that the message names is always read.
-    async fn discussed(
+    async fn on_discussion(
         &self,
         connection: Uuid,
         forge_id: &str,
@@ -175,7 +175,7 @@ impl Forges {
     }
 
     /// Waits for a time or until woken. Returns false if the node stops.
-    async fn goes_on_after(&self, wait: Duration, woken: &Notify) -> bool {
+    async fn wait_unless_stopped(&self, wait: Duration, woken: &Notify) -> bool {
         tokio::select! {
             () = self.stop.cancelled() => false,
             () = woken.notified() => true,

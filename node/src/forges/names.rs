@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_of_several_labels_tells_nothing() {
+    fn a_name_shared_by_several_labels_is_ambiguous() {
         let before = names(&[("label 1", "bug"), ("label 2", "bug")]);
         assert_eq!(Renamed::new(&before, &names(&[("label 2", "bug")])), None);
         let swapped = names(&[("label 1", "ui"), ("label 2", "bug")]);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use aeterna_forge::Listed;
+use aeterna_forge::ListedRepository;
 
 /// Limit of topics per repository; GitHub allows 20.
 const MAX_TOPICS: usize = 100;
@@ -13,13 +13,13 @@ const MAX_DESCRIPTION: usize = 1_000;
 
 /// Returns the topics in lower case, sorted and without duplicates, as GitLab distinguishes `CLI`
 /// from `cli`.
-pub fn topics(listed: &Listed) -> Vec<String> {
+pub fn topics(listed: &ListedRepository) -> Vec<String> {
     let topics = listed.topics.iter().map(|topic| one_line(&topic.to_lowercase(), MAX_TOPIC));
     let topics: BTreeSet<String> = topics.filter(|topic| !topic.is_empty()).collect();
     topics.into_iter().take(MAX_TOPICS).collect()
 }
 
-pub fn description(listed: &Listed) -> String {
+pub fn description(listed: &ListedRepository) -> String {
     one_line(&listed.description, MAX_DESCRIPTION)
 }
 
@@ -33,18 +33,18 @@ fn one_line(text: &str, most: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use aeterna_forge::ShownTo;
+    use aeterna_forge::Visibility;
 
     use super::*;
 
     #[test]
-    fn texts_are_kept_in_one_form() {
+    fn texts_are_normalised() {
         let texts = ["Web", "cli", " ruby\non  Rails ", "web", "\0", ""];
-        let listed = Listed {
+        let listed = ListedRepository {
             id: "7".to_owned(),
             name: "acme/app".to_owned(),
             url: String::new(),
-            shown_to: ShownTo::Everyone,
+            shown_to: Visibility::Everyone,
             fork: false,
             archived: false,
             empty: false,

@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use uuid::Uuid;
 
-use super::{Folders, ServeError};
+use super::{FolderLocks, ServeError};
 use crate::config::Config;
 use crate::starting::Starting;
 use crate::stop::Stop;
@@ -22,20 +22,20 @@ use crate::stop::Stop;
 /// Interval of increments.
 const COUNT_EVERY: Duration = Duration::from_secs(2);
 /// Interval at which a waiting server reads the counter.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Unchanged reads after which the holder counts as dead: 20 s, ten times [`COUNT_EVERY`].
-const LOOKS: u32 = 40;
+const MAX_UNCHANGED_READS: u32 = 40;
 /// Time limit for releasing the database during shutdown.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Exclusive use of a PostgreSQL database.
-pub struct OwnDatabase {
+pub struct DatabaseLock {
     catalog: Catalog,
     start: Uuid,
     counting: JoinHandle<()>,
 }
 
-impl OwnDatabase {
+impl DatabaseLock {
     /// Locks the database for this server. Returns `None` for SQLite and for clusters, whose nodes
     /// share it.
     ///
@@ -44,7 +44,7 @@ impl OwnDatabase {
     /// [`ServeError::Database`] when another server holds it.
     pub async fn take(
         config: &Config,
-        folders: &Folders,
+        folders: &FolderLocks,
         starting: &Starting,
         stop: &Stop,
     ) -> Result<Option<Self>, ServeError> {
@@ -63,7 +63,10 @@ impl OwnDatabase {
         let new = SoleServer { server: folders.server(), start: Uuid::new_v4(), name, beats: 0 };
         let mut seen: Option<(SoleServer, u32)> = None;
         loop {
-            let silent = seen.as_ref().filter(|(_, looks)| *looks >= LOOKS).map(|(other, _)| other);
+            let silent = seen
+                .as_ref()
+                .filter(|(_, looks)| *looks >= MAX_UNCHANGED_READS)
+                .map(|(other, _)| other);
             let Some(now) = catalog.take_database(&new, silent).await.map_err(failed)? else {
                 break;
             };
@@ -78,9 +81,9 @@ impl OwnDatabase {
                 now.name
             ));
             seen = Some((now, looks));
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
-        starting.goes_on();
+        starting.stop_waiting();
         let counting = tokio::spawn(count(catalog.clone(), new.start, stop.clone()));
         Ok(Some(Self { catalog, start: new.start, counting }))
     }
@@ -90,7 +93,7 @@ impl OwnDatabase {
         let left = timeout(LEAVE_TIMEOUT, self.catalog.leave_database(self.start)).await;
         if !matches!(left, Ok(Ok(()))) {
             tracing::warn!(
-                "another server has to wait before it gets the database, which does not answer"
+                "cannot release the database, which does not answer; the next server has to wait for it"
             );
         }
     }
@@ -110,7 +113,7 @@ async fn count(catalog: Catalog, start: Uuid, stop: Stop) {
                 return stop.fail(reason.to_owned());
             }
             // Other parts of the server report that the database is unavailable.
-            Err(error) => tracing::debug!(%error, "cannot keep other servers from the database"),
+            Err(error) => tracing::debug!(%error, "cannot renew the lock on the database"),
         }
     }
 }

@@ -88,12 +88,12 @@ struct Database {
 
 /// The locks on a server's folders, released on drop.
 #[derive(Debug)]
-pub struct Folders {
+pub struct FolderLocks {
     files: Vec<File>,
     server: Uuid,
 }
 
-impl Folders {
+impl FolderLocks {
     /// Locks the folders of a server, and marks those that have no mark yet.
     pub async fn take(config: &Config) -> Result<Self, FolderError> {
         let base_path = config.base_path.clone();
@@ -145,7 +145,7 @@ impl Folders {
     }
 }
 
-impl Drop for Folders {
+impl Drop for FolderLocks {
     fn drop(&mut self) {
         // Unlocks explicitly: a child process that was just forked has the same open files, and
         // would keep the locks.
@@ -156,7 +156,7 @@ impl Drop for Folders {
     }
 }
 
-fn take_all(folders: &[Folder]) -> Result<Folders, FolderError> {
+fn take_all(folders: &[Folder]) -> Result<FolderLocks, FolderError> {
     let data = folders.first().map(|folder| folder.path.clone()).unwrap_or_default();
     // The same folder may be configured for several purposes and under several paths. Its first
     // purpose decides what it may contain.
@@ -168,7 +168,7 @@ fn take_all(folders: &[Folder]) -> Result<Folders, FolderError> {
         }
     }
     // On a full disk, folders may have no mark to read an identity from.
-    let mut taken = Folders { files: Vec::new(), server: Uuid::new_v4() };
+    let mut taken = FolderLocks { files: Vec::new(), server: Uuid::new_v4() };
     let mut owner = None;
     known.clear();
     for folder in folders {
@@ -239,7 +239,7 @@ impl Folder {
             return Ok(());
         }
         let (path, setting) = (self.path.clone(), self.setting);
-        match self.stranger(data).map_err(self.io())? {
+        match self.foreign_file(data).map_err(self.io())? {
             Some(found) => Err(FolderError::Foreign { path, found, setting, mark }),
             None => Ok(()),
         }
@@ -286,7 +286,7 @@ impl Folder {
     }
 
     /// Returns the name of a file that shows that an unmarked folder belongs to something else.
-    fn stranger(&self, data: &Path) -> io::Result<Option<String>> {
+    fn foreign_file(&self, data: &Path) -> io::Result<Option<String>> {
         if self.purpose == Purpose::Data {
             let is_other = server_file::is_other(&self.path);
             let file = is_other.then(|| server_file::SERVER_FILE.to_owned());

@@ -417,7 +417,7 @@ mod tests {
     }
 
     #[test]
-    fn the_promised_names_are_there() {
+    fn stable_metric_names_are_exported() {
         let metrics = Metrics::default();
         metrics.usage("default", "search");
         metrics.request("BREW", "/api/v1/search", 200, Duration::from_millis(3));

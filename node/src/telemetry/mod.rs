@@ -1,12 +1,12 @@
 //! Logs, metrics and traces.
 
-mod asked;
 mod metrics;
 mod otel;
 pub mod request;
 mod statements;
 pub mod stderr;
 pub mod traces;
+mod uncached_filter;
 
 use std::io::IsTerminal;
 
@@ -19,11 +19,11 @@ use tracing_subscriber::{EnvFilter, Layer};
 
 pub use metrics::{Metrics, RepositoryGauges};
 
-use self::asked::Asked;
 use self::request::ACCESS_LOG;
 use self::statements::Statements;
 use self::stderr::LogWriter;
 use self::traces::Traces;
+use self::uncached_filter::UncachedFilter;
 use crate::config::{Config, LogFormat};
 
 /// Starts logging to standard error, and sends traces if that is configured, until the returned
@@ -46,7 +46,7 @@ pub fn start(config: &Config) -> Option<Traces> {
     let directives = config.log_filter.0.as_deref().unwrap_or(&usual);
     // The filter was validated with the configuration.
     let filter = EnvFilter::try_new(directives).unwrap_or_else(|_| EnvFilter::new("info"));
-    let (sending, warnings) = otel::sending(config, |name| std::env::var(name).ok());
+    let (sending, warnings) = otel::exporter_config(config, |name| std::env::var(name).ok());
     let traces = sending.map(Traces::start).transpose();
     let (traces, failure) = match traces {
         Ok(traces) => (traces, None),
@@ -65,9 +65,12 @@ pub fn start(config: &Config) -> Option<Traces> {
                 .with_tracked_inactivity(false);
             let logged = filter.and(filter_fn(traces::is_logged));
             tracing_subscriber::registry()
-                .with(lines(human).with_filter(Asked(logged)))
-                .with(spans.with_filter(Asked(filter_fn(traces::is_sent))))
-                .with(Statements(tracer).with_filter(Asked(filter_fn(statements::is_statement))))
+                .with(lines(human).with_filter(UncachedFilter(logged)))
+                .with(spans.with_filter(UncachedFilter(filter_fn(traces::is_sent))))
+                .with(
+                    Statements(tracer)
+                        .with_filter(UncachedFilter(filter_fn(statements::is_statement))),
+                )
                 .init();
         }
     }

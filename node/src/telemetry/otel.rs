@@ -26,7 +26,7 @@ pub enum Protocol {
 }
 
 #[derive(Clone, Debug)]
-pub struct Sending {
+pub struct ExporterConfig {
     /// URL of the collector.
     pub address: String,
     pub protocol: Protocol,
@@ -47,17 +47,17 @@ struct Variables<F> {
 
 /// Returns the exporter's configuration, or `None` if traces are not sent, and warnings about
 /// invalid variables.
-pub fn sending(
+pub fn exporter_config(
     config: &Config,
     read: impl Fn(&str) -> Option<String>,
-) -> (Option<Sending>, Vec<String>) {
+) -> (Option<ExporterConfig>, Vec<String>) {
     let mut variables = Variables { read, warnings: Vec::new() };
-    let sending = variables.sending(config);
+    let sending = variables.exporter_config(config);
     (sending, variables.warnings)
 }
 
 impl<F: Fn(&str) -> Option<String>> Variables<F> {
-    fn sending(&mut self, config: &Config) -> Option<Sending> {
+    fn exporter_config(&mut self, config: &Config) -> Option<ExporterConfig> {
         if self.is_true("OTEL_SDK_DISABLED") || !self.exports() {
             return None;
         }
@@ -75,7 +75,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
             (None, general, _) => general?.to_string(),
         };
         self.check_compression();
-        Some(Sending {
+        Some(ExporterConfig {
             address,
             protocol,
             timeout: self.timeout(),
@@ -248,11 +248,11 @@ mod tests {
     use super::*;
     use crate::config::KEYS;
 
-    fn read(variables: &[(&str, &str)]) -> (Option<Sending>, Vec<String>) {
+    fn read(variables: &[(&str, &str)]) -> (Option<ExporterConfig>, Vec<String>) {
         let mut config = Config::default();
         let endpoint = KEYS.iter().find(|key| key.name == "traces.endpoint").unwrap();
         (endpoint.set)(&mut config, "http://collector:4318/").unwrap();
-        sending(&config, |name| {
+        exporter_config(&config, |name| {
             let found = variables.iter().find(|(known, _)| *known == name);
             found.map(|(_, value)| (*value).to_owned())
         })
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn the_standard_variables_are_honoured() {
-        type Shown = fn(Sending) -> String;
+        type Shown = fn(ExporterConfig) -> String;
         let address: Shown = |sending| sending.address;
         let protocol: Shown = |sending| format!("{:?}", sending.protocol);
         let timeout: Shown = |sending| format!("{:?}", sending.timeout);

@@ -24,7 +24,7 @@ use tonic::transport::{Certificate, ClientTlsConfig, Identity};
 use tracing::{Level, Metadata, Span};
 use tracing_opentelemetry::OpenTelemetrySpanExt;
 
-use super::otel::{Protocol, Sending};
+use super::otel::{ExporterConfig, Protocol};
 
 /// Headers of the W3C Trace Context, in HTTP requests and in calls between nodes.
 pub const HEADERS: [&str; 2] = ["traceparent", "tracestate"];
@@ -64,7 +64,7 @@ pub enum TracesError {
 }
 
 impl Traces {
-    pub fn start(sending: Sending) -> Result<Self, TracesError> {
+    pub fn start(sending: ExporterConfig) -> Result<Self, TracesError> {
         let (exporter, runtime) = match sending.protocol {
             Protocol::Http => (over_http(&sending)?, None),
             Protocol::Grpc => {
@@ -100,7 +100,7 @@ impl Drop for Traces {
     }
 }
 
-fn over_http(sending: &Sending) -> Result<SpanExporter, TracesError> {
+fn over_http(sending: &ExporterConfig) -> Result<SpanExporter, TracesError> {
     let mut client = reqwest::blocking::Client::builder().timeout(sending.timeout);
     if let Some(path) = &sending.authorities {
         client = client.tls_certs_only(reqwest::Certificate::from_pem_bundle(&read(path)?)?);
@@ -118,7 +118,7 @@ fn over_http(sending: &Sending) -> Result<SpanExporter, TracesError> {
     Ok(exporter.build()?)
 }
 
-fn over_grpc(sending: &Sending) -> Result<(SpanExporter, Runtime), TracesError> {
+fn over_grpc(sending: &ExporterConfig) -> Result<(SpanExporter, Runtime), TracesError> {
     let runtime = runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .thread_name("traces")

@@ -14,7 +14,7 @@ fn decide(policies: &str) -> Decision {
 }
 
 #[test]
-fn what_nothing_permits_is_denied() {
+fn the_default_is_to_deny() {
     let decision = decide("");
     assert_eq!((decision.allowed, decision.policies.len()), (false, 0));
     assert_eq!(decision.explain(), "ReadRepository is denied: no policy permits it to anyone.");
@@ -30,7 +30,7 @@ fn what_nothing_permits_is_denied() {
 }
 
 #[test]
-fn what_was_decided_before_holds_for_the_same_question_alone() {
+fn a_cached_verdict_applies_only_to_the_same_input() {
     let policies = evaluator(
         r#"permit (principal in Aeterna::Role::"lead", action, resource);
         permit (principal, action == CodeSearch::Action::"ReadRepository", resource is CodeSearch::Repository)

@@ -141,7 +141,7 @@ fn no_role_reaches_into_another_tenant() {
 }
 
 #[test]
-fn whoever_uses_a_server_without_access_control_may_do_everything() {
+fn the_local_caller_may_do_everything() {
     let everything = Action::ALL.iter().copied().collect();
     assert_eq!(allowed(&Caller::local(), crate::caller::DEFAULT_TENANT, "local"), everything);
 }

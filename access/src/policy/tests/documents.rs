@@ -72,7 +72,7 @@ permit (principal, action == CodeSearch::Action::"ViewCluster", resource is Code
 }
 
 #[test]
-fn values_that_nothing_has_are_warned_about() {
+fn impossible_values_cause_warnings() {
     const ID: &str = "01a2a084-a235-7771-ae9b-dec930bd743d";
     let upper = ID.to_uppercase();
     let forbid =

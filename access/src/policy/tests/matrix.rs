@@ -20,7 +20,7 @@ fn the_same_policies_change_nothing() {
 }
 
 #[test]
-fn a_permission_for_a_role_is_told() {
+fn a_changed_permission_of_a_role_is_reported() {
     let more = r#"permit (principal in Aeterna::Role::"developer", action == CodeSearch::Action::"AddRepository", resource);"#;
     let expected = PermissionChange {
         holder: role("developer"),
@@ -33,7 +33,7 @@ fn a_permission_for_a_role_is_told() {
 }
 
 #[test]
-fn what_changes_for_named_resources_alone_is_told_with_an_example() {
+fn a_change_for_named_resources_is_reported_with_an_example() {
     let more = r#"
 forbid (principal, action == CodeSearch::Action::"ReadRepository", resource)
 when { resource.owner == "payroll" };
@@ -56,7 +56,7 @@ unless { resource.host == "git.acme.com" };"#;
 }
 
 #[test]
-fn roles_and_groups_that_only_policies_name_are_looked_at() {
+fn roles_and_groups_that_only_policies_name_are_compared() {
     let more = r#"
 permit (principal in Aeterna::Group::"auditors", action == CodeSearch::Action::"ViewAudit", resource);
 permit (principal, action == CodeSearch::Action::"ViewRequest", resource)

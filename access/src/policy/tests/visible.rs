@@ -197,7 +197,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(256))]
 
     #[test]
-    fn they_are_those_that_are_allowed_one_by_one(
+    fn visible_repositories_match_single_decisions(
         texts in prop::collection::vec(policy(), 1..=4),
         caller in caller(),
         action in select(vec![Action::SearchRepository, Action::ReadRepository, Action::SyncRepository]),

@@ -14,7 +14,7 @@ use anyhow::{Result, bail};
 use uuid::Uuid;
 
 use crate::Model;
-use crate::sizes::mixed;
+use crate::sizes::splitmix64;
 
 /// The interval in production.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -38,13 +38,13 @@ struct Gossiper {
 }
 
 /// Returns the mean number of bytes that a node sends in a second, once all nodes have heard of each other.
-pub async fn bytes_a_second(model: Model, shards: &[u64]) -> Result<f64> {
+pub async fn bytes_per_second(model: Model, shards: &[u64]) -> Result<f64> {
     let interval = INTERVAL.max(SLOW_MOTION * model.nodes);
     let mut nodes = start(model, shards, interval).await?;
-    acquainted(&nodes, interval).await?;
+    all_know_each_other(&nodes, interval).await?;
     let before = sent(&nodes);
     for round in 0..MEASURED {
-        live(&mut nodes, u64::from(round)).await;
+        change_facts(&mut nodes, u64::from(round)).await;
         tokio::time::sleep(interval).await;
     }
     let bytes = sent(&nodes) - before;
@@ -85,7 +85,7 @@ fn facts(model: Model, shards: &[u64], number: u32) -> Facts {
     Facts {
         http: format!("10.1.{high}.{low}:8080"),
         grpc: format!("10.1.{high}.{low}:8081"),
-        raft_id: mixed(u64::from(number)),
+        raft_id: splitmix64(u64::from(number)),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         zone: Some(format!("eu-1{}", ["a", "b", "c"][number as usize % 3])),
         capacity: 100,
@@ -100,7 +100,7 @@ fn facts(model: Model, shards: &[u64], number: u32) -> Facts {
     }
 }
 
-async fn acquainted(nodes: &[Gossiper], interval: Duration) -> Result<()> {
+async fn all_know_each_other(nodes: &[Gossiper], interval: Duration) -> Result<()> {
     for _ in 0..PATIENCE {
         tokio::time::sleep(interval).await;
         let knows_all = |node: &Gossiper| {
@@ -116,10 +116,10 @@ async fn acquainted(nodes: &[Gossiper], interval: Duration) -> Result<()> {
 }
 
 /// Changes the nodes' facts as in one interval of production.
-async fn live(nodes: &mut [Gossiper], round: u64) {
+async fn change_facts(nodes: &mut [Gossiper], round: u64) {
     for (number, node) in (round..).zip(nodes) {
         if number % LOAD_CHANGES == 0 {
-            node.facts.load_permille = (mixed(number + round) % 1_000) as u32;
+            node.facts.load_permille = (splitmix64(number + round) % 1_000) as u32;
         }
         if number % SIZE_CHANGES == 0
             && let Some(bytes) = node.facts.shard_bytes.values_mut().next()

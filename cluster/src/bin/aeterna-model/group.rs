@@ -13,21 +13,21 @@ use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::router::Router;
 use aeterna_cluster::shard_map::ShardMap;
 use aeterna_cluster::supervisor::decide::{Action, Situation, decide};
-use aeterna_cluster::supervisor::memory::Memory;
+use aeterna_cluster::supervisor::observations::Observations;
 use aeterna_cluster::supervisor::rules::Rules;
 use aeterna_cluster::supervisor::view::{PeerView, PeersView, RaftView};
-use aeterna_cluster::supervisor::{Parts, Supervisor, SupervisorConfig};
+use aeterna_cluster::supervisor::{Supervisor, SupervisorConfig, SupervisorParts};
 use anyhow::{Context, Result, bail};
 use uuid::Uuid;
 
 use crate::Model;
-use crate::peers::{Hollow, Net, Seen, Wire};
+use crate::peers::{EmptyHost, FakeGossip, FakeNetwork, FakeTransport};
 
 const VOTERS: u32 = 5;
 const CLUSTER: Uuid = Uuid::from_u128(1);
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
 const PATIENCE: Duration = Duration::from_secs(300);
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Number of times that a decision is measured. The shortest time counts.
 const DECISIONS: usize = 5;
 
@@ -41,7 +41,7 @@ pub struct Ownership {
 
 /// Measures the loss of a tenth of the nodes, none of them a voter.
 pub async fn measure(model: Model, sizes: &[u64]) -> Result<Ownership> {
-    let folder = Folder::new()?;
+    let folder = TempFolder::new()?;
     let group = Group::form(model, &folder.0).await?;
     let map = group.until("formed", |group| group.has_owners()).await?;
     let alive = view(model, &map, sizes, &BTreeSet::new());
@@ -139,7 +139,7 @@ fn decision(map: &ShardMap, before: &PeersView, after: &PeersView) -> Result<(Du
     let (rules, raft) = (rules(), RaftView { leads: true, ..RaftView::default() });
     let mut best: Option<(Duration, usize)> = None;
     for _ in 0..DECISIONS {
-        let mut memory = Memory::default();
+        let mut memory = Observations::default();
         let tick = HEARTBEAT_TIMEOUT / 4;
         for look in 0..20 {
             memory.observe(map, before, &raft, tick * look, &rules);
@@ -172,13 +172,13 @@ struct Voter {
 
 struct Group {
     voters: Vec<Voter>,
-    seen: Arc<Seen>,
+    seen: Arc<FakeGossip>,
 }
 
 impl Group {
     /// Lets the first node create the group, and its supervisor add the others.
     async fn form(model: Model, folder: &Path) -> Result<Self> {
-        let (net, seen) = (Arc::new(Net::default()), Arc::new(Seen::default()));
+        let (net, seen) = (Arc::new(FakeNetwork::default()), Arc::new(FakeGossip::default()));
         let mut voters = Vec::new();
         for number in 0..VOTERS {
             let name = name(number)?;
@@ -189,16 +189,16 @@ impl Group {
                 name.clone(),
                 format!("{name}:8081"),
             );
-            let wire = Arc::new(Wire(Arc::clone(&net)));
+            let wire = Arc::new(FakeTransport(Arc::clone(&net)));
             let consensus = Arc::new(Consensus::open(config, Arc::clone(&wire) as _).await?);
             net.listen(name.clone(), Arc::clone(&consensus));
             if number == 0 {
                 consensus.initialize().await?;
             }
-            let parts = Parts {
+            let parts = SupervisorParts {
                 consensus: Arc::clone(&consensus) as _,
                 membership: Arc::clone(&seen) as _,
-                host: Arc::new(Hollow::default()),
+                host: Arc::new(EmptyHost::default()),
                 peers: Arc::clone(&wire) as _,
                 router: Router::new(
                     name.clone(),
@@ -235,16 +235,16 @@ impl Group {
                 let status = self.voters.first().map(|voter| voter.consensus.status());
                 bail!("not {what} after {PATIENCE:?}: {status:?}");
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(self.voters.first().context("a group without voters")?.consensus.map())
     }
 }
 
 /// A folder that is removed on drop.
-struct Folder(PathBuf);
+struct TempFolder(PathBuf);
 
-impl Folder {
+impl TempFolder {
     fn new() -> Result<Self> {
         let path = std::env::temp_dir().join(format!("aeterna-model-{}", std::process::id()));
         std::fs::create_dir(&path).with_context(|| format!("cannot make {}", path.display()))?;
@@ -252,7 +252,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempFolder {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_dir_all(&self.0) {
             eprintln!("aeterna-model: cannot remove {}: {error}", self.0.display());

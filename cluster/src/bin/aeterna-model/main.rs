@@ -43,7 +43,7 @@ fn run() -> Result<()> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let shards = sizes::of_shards(model);
     let ownership = runtime.block_on(group::measure(model, &shards))?;
-    let gossip = runtime.block_on(gossip::bytes_a_second(model, &shards))?;
+    let gossip = runtime.block_on(gossip::bytes_per_second(model, &shards))?;
     let result = json!({
         "nodes": model.nodes,
         "shards": model.shards,

@@ -9,7 +9,7 @@ use aeterna_cluster::name::{Epoch, NodeName, ShardId};
 use aeterna_cluster::shard_map::{Command, ShardMap};
 use aeterna_cluster::supervisor::view::PeersView;
 use aeterna_cluster::supervisor::{
-    Held, HeldState, HostError, MembershipApi, PeerApi, PeerFailure, Proposed, ShardHost,
+    HostError, HostedShard, HostedState, MembershipApi, PeerApi, PeerFailure, Proposed, ShardHost,
 };
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -19,11 +19,11 @@ use tokio::time::{sleep, timeout};
 const LATENCY: Duration = Duration::from_millis(1);
 
 #[derive(Default)]
-pub struct Net {
+pub struct FakeNetwork {
     listeners: Mutex<BTreeMap<NodeName, Arc<Consensus>>>,
 }
 
-impl Net {
+impl FakeNetwork {
     pub fn listen(&self, name: NodeName, consensus: Arc<Consensus>) {
         let mut listeners = self.listeners.lock();
         listeners.insert(name, consensus);
@@ -34,10 +34,10 @@ impl Net {
     }
 }
 
-pub struct Wire(pub Arc<Net>);
+pub struct FakeTransport(pub Arc<FakeNetwork>);
 
 #[async_trait]
-impl RaftTransport for Wire {
+impl RaftTransport for FakeTransport {
     async fn call(
         &self,
         target: RaftId,
@@ -65,7 +65,7 @@ impl RaftTransport for Wire {
 }
 
 #[async_trait]
-impl PeerApi for Wire {
+impl PeerApi for FakeTransport {
     async fn pull_map(
         &self,
         from: &RaftNode,
@@ -95,15 +95,15 @@ impl PeerApi for Wire {
 
 /// The simulated gossip, identical for all nodes.
 #[derive(Default)]
-pub struct Seen(Mutex<Arc<PeersView>>);
+pub struct FakeGossip(Mutex<Arc<PeersView>>);
 
-impl Seen {
+impl FakeGossip {
     pub fn set(&self, view: PeersView) {
         *self.0.lock() = Arc::new(view);
     }
 }
 
-impl MembershipApi for Seen {
+impl MembershipApi for FakeGossip {
     fn peers(&self) -> Arc<PeersView> {
         Arc::clone(&self.0.lock())
     }
@@ -111,10 +111,10 @@ impl MembershipApi for Seen {
 
 /// A host for shards without data.
 #[derive(Default)]
-pub struct Hollow(Mutex<BTreeMap<ShardId, Epoch>>);
+pub struct EmptyHost(Mutex<BTreeMap<ShardId, Epoch>>);
 
 #[async_trait]
-impl ShardHost for Hollow {
+impl ShardHost for EmptyHost {
     async fn activate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
         self.0.lock().insert(shard, epoch);
         Ok(())
@@ -125,9 +125,14 @@ impl ShardHost for Hollow {
         Ok(())
     }
 
-    fn held(&self) -> Vec<Held> {
+    fn held(&self) -> Vec<HostedShard> {
         let held = self.0.lock().clone().into_iter();
-        held.map(|(shard, epoch)| Held { shard, epoch, state: HeldState::Serving, bytes: 0 })
-            .collect()
+        held.map(|(shard, epoch)| HostedShard {
+            shard,
+            epoch,
+            state: HostedState::Serving,
+            bytes: 0,
+        })
+        .collect()
     }
 }

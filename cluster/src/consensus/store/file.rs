@@ -15,12 +15,12 @@ use redb::Database;
 use super::StoreError;
 
 /// Interval between attempts to write to a full disk.
-const LOOK_AGAIN: Duration = Duration::from_millis(500);
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-type Open = Box<dyn Fn() -> Result<Database, redb::Error> + Send + Sync>;
+type Opener = Box<dyn Fn() -> Result<Database, redb::Error> + Send + Sync>;
 
 #[derive(Debug)]
-enum State {
+enum FileState {
     Open(Database),
     /// The file is closed until the disk has room.
     Full,
@@ -29,9 +29,9 @@ enum State {
 }
 
 pub(super) struct File {
-    state: RwLock<State>,
+    state: RwLock<FileState>,
     /// Reopens the database. With `None`, a full disk is an error like any other.
-    open: Option<Open>,
+    open: Option<Opener>,
     /// Whether the last write found no room.
     is_full: AtomicBool,
     /// Whether writes fail instead of waiting for room.
@@ -39,8 +39,8 @@ pub(super) struct File {
 }
 
 impl File {
-    pub fn new(database: Database, open: Option<Open>) -> Self {
-        let state = RwLock::new(State::Open(database));
+    pub fn new(database: Database, open: Option<Opener>) -> Self {
+        let state = RwLock::new(FileState::Open(database));
         Self { state, open, is_full: AtomicBool::default(), is_closing: AtomicBool::default() }
     }
 
@@ -56,29 +56,29 @@ impl File {
     ) -> Result<T, StoreError> {
         loop {
             match &*self.state.read() {
-                State::Closed => return Err(StoreError::Closed),
-                State::Full => {}
-                State::Open(database) => match run(database) {
+                FileState::Closed => return Err(StoreError::Closed),
+                FileState::Full => {}
+                FileState::Open(database) => match run(database) {
                     Ok(done) => return Ok(done),
-                    Err(error) if self.may_be_waited_for(&error) => {}
+                    Err(error) if self.is_retryable(&error) => {}
                     Err(error) => return Err(error.into()),
                 },
             }
-            self.open_again()?;
+            self.reopen()?;
             if self.is_closing.load(Ordering::Acquire) {
                 return Err(StoreError::Closed);
             }
-            std::thread::sleep(LOOK_AGAIN);
+            std::thread::sleep(RETRY_INTERVAL);
         }
     }
 
-    pub fn written(&self) {
+    pub fn note_write_succeeded(&self) {
         if self.is_full.swap(false, Ordering::Relaxed) {
             tracing::info!("disk space is available again: the Raft log resumes");
         }
     }
 
-    fn may_be_waited_for(&self, error: &redb::Error) -> bool {
+    fn is_retryable(&self, error: &redb::Error) -> bool {
         let is_full = is_full(error);
         if is_full && self.open.is_some() && !self.is_full.swap(true, Ordering::Relaxed) {
             tracing::error!(
@@ -91,16 +91,16 @@ impl File {
         self.open.is_some() && (is_full || matches!(error, redb::Error::PreviousIo))
     }
 
-    fn open_again(&self) -> Result<(), StoreError> {
+    fn reopen(&self) -> Result<(), StoreError> {
         let Some(open) = &self.open else { return Ok(()) };
         let mut state = self.state.write();
-        if matches!(*state, State::Closed) {
+        if matches!(*state, FileState::Closed) {
             return Err(StoreError::Closed);
         }
         // The old database must be dropped first, because it locks the file.
-        *state = State::Full;
+        *state = FileState::Full;
         match open() {
-            Ok(database) => *state = State::Open(database),
+            Ok(database) => *state = FileState::Open(database),
             Err(error) if is_full(&error) => {}
             Err(error) => return Err(error.into()),
         }
@@ -108,14 +108,14 @@ impl File {
     }
 
     /// Makes all writes fail that wait for room, now or later.
-    pub fn wait_no_more(&self) {
+    pub fn cancel_waits(&self) {
         self.is_closing.store(true, Ordering::Release);
     }
 
     /// Closes the file after the current transactions. All later ones fail.
     pub fn close(&self) {
-        self.wait_no_more();
-        *self.state.write() = State::Closed;
+        self.cancel_waits();
+        *self.state.write() = FileState::Closed;
     }
 }
 

@@ -6,10 +6,10 @@
 
 mod file;
 mod log;
-mod machine;
 #[cfg(feature = "mistakes")]
 mod mistakes;
 mod offline;
+mod state_machine;
 #[cfg(test)]
 mod tests;
 
@@ -28,10 +28,10 @@ use thiserror::Error;
 use uuid::Uuid;
 
 use file::File;
-pub(crate) use machine::{Held, Machine, Published};
 #[cfg(feature = "mistakes")]
 pub use mistakes::forget_to_sync_votes;
 pub(crate) use offline::set_aside;
+pub(crate) use state_machine::{PublishedMap, SnapshotData, StateMachine};
 
 use super::error::ConsensusError;
 use super::types::RaftId;
@@ -86,7 +86,7 @@ impl From<redb::Error> for StoreError {
 /// A simulated disk, which decides when each access may happen. Accesses then run in the calling task, while real disks
 /// are accessed on blocking threads.
 #[async_trait]
-pub trait Pace: Send + Sync + fmt::Debug + 'static {
+pub trait DiskScheduler: Send + Sync + fmt::Debug + 'static {
     /// Returns when the next access may happen.
     async fn turn(&self);
 }
@@ -98,7 +98,7 @@ pub(crate) struct Store {
     /// Index of the last entry known to be committed, plus one; 0 for none. Used for the status only.
     committed: Arc<AtomicU64>,
     /// `None` for a real disk.
-    pace: Option<Arc<dyn Pace>>,
+    pace: Option<Arc<dyn DiskScheduler>>,
 }
 
 impl Store {
@@ -112,7 +112,7 @@ impl Store {
         }
         let path = file.clone();
         let open = move || Ok(redb::Builder::new().set_cache_size(CACHE_BYTES).create(&path)?);
-        let store = Self::opened_by(open).map_err(|error| ConsensusError::open(&file, error))?;
+        let store = Self::with_opener(open).map_err(|error| ConsensusError::open(&file, error))?;
         sync_folder(folder).map_err(of_folder)?;
         if let Some(parent) = folder.parent().filter(|parent| !parent.as_os_str().is_empty()) {
             sync_folder(parent).map_err(of_folder)?;
@@ -127,7 +127,7 @@ impl Store {
     }
 
     /// Like [`Self::with`], but reopens the database after its disk was full.
-    pub fn opened_by(
+    pub fn with_opener(
         open: impl Fn() -> Result<Database, redb::Error> + Send + Sync + 'static,
     ) -> Result<Self, redb::Error> {
         let database = open()?;
@@ -140,7 +140,7 @@ impl Store {
     }
 
     /// Lets a simulated disk decide when each access happens.
-    pub fn paced(self, pace: Arc<dyn Pace>) -> Self {
+    pub fn paced(self, pace: Arc<dyn DiskScheduler>) -> Self {
         Self { pace: Some(pace), ..self }
     }
 
@@ -174,8 +174,8 @@ impl Store {
     }
 
     /// Makes all writes fail that wait for room on the disk, because a node that stops cannot wait.
-    pub fn wait_no_more(&self) {
-        self.file.wait_no_more();
+    pub fn cancel_waits(&self) {
+        self.file.cancel_waits();
     }
 
     /// Closes the file after the current transactions. All later ones fail.
@@ -209,7 +209,7 @@ impl Store {
             Ok(written)
         });
         let written = written.await?;
-        self.file.written();
+        self.file.note_write_succeeded();
         Ok(written)
     }
 

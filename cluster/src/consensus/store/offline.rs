@@ -8,20 +8,20 @@ use super::{COMMITTED, FILE, Identity, PURGED, Store, StoreError, VOTE, sync_fol
 use crate::codec;
 use crate::consensus::error::ConsensusError;
 use crate::consensus::limits::MAX_SNAPSHOT_BYTES;
-use crate::consensus::store::machine::Held;
+use crate::consensus::store::state_machine::SnapshotData;
 use crate::consensus::types::{SnapshotMeta, Vote};
 
 /// Temporary folder for the new file.
-const ANEW: &str = "anew";
+const NEW_FOLDER: &str = "anew";
 
 /// Returns the name under which the file of the group before `incarnation` is kept.
-fn kept_name(incarnation: u32) -> String {
+fn backup_name(incarnation: u32) -> String {
     format!("raft.before-{incarnation}.redb")
 }
 
 /// Renames the file of the group before an incarnation, and returns its new path.
 pub(crate) fn set_aside(folder: &Path, incarnation: u32) -> Result<PathBuf, ConsensusError> {
-    let kept = folder.join(kept_name(incarnation));
+    let kept = folder.join(backup_name(incarnation));
     let renamed = fs::rename(folder.join(FILE), &kept).and_then(|()| sync_folder(folder));
     renamed.map(|()| kept).map_err(|error| ConsensusError::folder(folder, error))
 }
@@ -40,10 +40,10 @@ impl Store {
         folder: &Path,
         identity: Identity,
         meta: &SnapshotMeta,
-        held: &Held,
+        held: &SnapshotData,
     ) -> Result<(), ConsensusError> {
         let io = |error: io::Error| ConsensusError::folder(folder, error);
-        let anew = folder.join(ANEW);
+        let anew = folder.join(NEW_FOLDER);
         if anew.exists() {
             fs::remove_dir_all(&anew).map_err(io)?;
         }
@@ -52,7 +52,7 @@ impl Store {
         let written = store.write_new(identity, meta, held).await;
         store.close().await;
         written?;
-        let kept = folder.join(kept_name(incarnation));
+        let kept = folder.join(backup_name(incarnation));
         match fs::hard_link(folder.join(FILE), &kept) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             linked => linked.map_err(io)?,
@@ -67,7 +67,7 @@ impl Store {
         &self,
         identity: Identity,
         meta: &SnapshotMeta,
-        held: &Held,
+        held: &SnapshotData,
     ) -> Result<(), StoreError> {
         let (id, last) = (identity.raft_id, meta.last_log_id);
         self.identity(identity).await?;

@@ -1,7 +1,7 @@
 //! Decides what the leader of the Raft group does, as a pure function of what it sees.
 //!
 //! Shards of dead nodes get new owners in one command. Shards of leaving nodes are moved, which is slower but loses
-//! nothing. A leader that was paused treats no node as dead at first, see [`Memory`]. The caller confirms the
+//! nothing. A leader that was paused treats no node as dead at first, see [`Observations`]. The caller confirms the
 //! leadership before it acts on a decision.
 
 mod ownership;
@@ -12,7 +12,7 @@ mod voters;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::memory::Memory;
+use super::observations::Observations;
 use super::rules::Rules;
 use super::view::{PeersView, RaftView};
 use crate::consensus::{RaftId, RaftNode};
@@ -42,8 +42,8 @@ pub struct Situation<'a> {
     pub map: &'a ShardMap,
     pub peers: &'a PeersView,
     pub raft: &'a RaftView,
-    /// Past observations; [`Memory::observe`] has already seen the current state.
-    pub memory: &'a Memory,
+    /// Past observations; [`Observations::observe`] has already seen the current state.
+    pub memory: &'a Observations,
     pub rules: &'a Rules,
     /// Time since an arbitrary moment, by a monotonic clock.
     pub now: Duration,
@@ -57,7 +57,7 @@ pub fn decide(situation: &Situation) -> Vec<Action> {
     }
     let joins = ownership::joins(situation);
     let owners = ownership::owners(situation);
-    let farewells = ownership::farewells(situation);
+    let farewells = ownership::removals(situation);
     let commands = joins.into_iter().chain(owners).chain(farewells).map(Action::Propose);
     commands.chain(voters::next_change(situation)).collect()
 }
@@ -73,6 +73,6 @@ pub fn carry_out(situation: &Situation, plan: placement::Plan) -> Vec<Command> {
 }
 
 /// Returns whether this decision included a search for shards to move for balance.
-pub(super) fn looks_for_balance(situation: &Situation) -> bool {
+pub(super) fn checks_balance(situation: &Situation) -> bool {
     ownership::is_time_to_balance(situation)
 }

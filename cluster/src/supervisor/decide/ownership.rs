@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Situation;
 use crate::name::{NodeName, ShardId};
-use crate::placement::{self, Change, Input, Node, Plan, State};
+use crate::placement::{self, Change, Input, Node, NodeState, Plan};
 use crate::shard_map::{Assignment, Command, Member, Shard};
 use crate::supervisor::view::PeerView;
 
@@ -22,7 +22,7 @@ type Nodes = BTreeMap<NodeName, Node>;
 pub(super) fn joins(situation: &Situation) -> Vec<Command> {
     let is_news = |name: &NodeName, peer: &PeerView| match situation.map.members().get(name) {
         None => peer.ready && !peer.draining,
-        Some(member) => !member.leaving && !tells_the_same(member, peer),
+        Some(member) => !member.leaving && !is_unchanged(member, peer),
     };
     let news = situation.peers.iter().filter(|(name, peer)| peer.alive() && is_news(name, peer));
     news.map(|(name, peer)| Command::Join {
@@ -33,12 +33,12 @@ pub(super) fn joins(situation: &Situation) -> Vec<Command> {
     .collect()
 }
 
-fn tells_the_same(member: &Member, peer: &PeerView) -> bool {
+fn is_unchanged(member: &Member, peer: &PeerView) -> bool {
     member.zone == peer.zone && member.capacity == peer.capacity.max(1)
 }
 
 /// Returns commands that remove members that left long ago and own nothing.
-pub(super) fn farewells(situation: &Situation) -> Vec<Command> {
+pub(super) fn removals(situation: &Situation) -> Vec<Command> {
     let owns = |name: &NodeName| {
         situation.map.shards().iter().any(|shard| shard.owner.as_ref() == Some(name))
     };
@@ -79,19 +79,19 @@ pub(super) fn owners(situation: &Situation) -> Vec<Command> {
 /// Returns a few moves for balance. Nodes on probation get no shards.
 fn balance(situation: &Situation, mut nodes: Nodes) -> Plan {
     for (name, node) in &mut nodes {
-        let is_steady = situation.memory.is_steady(name, situation.now, situation.rules);
-        if node.state == State::Active && !is_steady {
-            node.state = State::Full;
+        let is_steady = situation.memory.is_past_probation(name, situation.now, situation.rules);
+        if node.state == NodeState::Active && !is_steady {
+            node.state = NodeState::Full;
         }
     }
-    placement::rebalance_in_part(&input_of(situation, nodes), BALANCED_AT_ONCE)
+    placement::rebalance_limited(&input_of(situation, nodes), BALANCED_AT_ONCE)
 }
 
 /// Returns whether every shard has all its holders and each of them may keep it.
 fn is_settled(situation: &Situation, nodes: &Nodes) -> bool {
     let state = |name: &NodeName| nodes.get(name).map(|node| node.state);
-    let stays = |name: &NodeName| matches!(state(name), Some(State::Active | State::Full));
-    let holders = nodes.values().filter(|node| node.state == State::Active).count();
+    let stays = |name: &NodeName| matches!(state(name), Some(NodeState::Active | NodeState::Full));
+    let holders = nodes.values().filter(|node| node.state == NodeState::Active).count();
     let copies = situation.rules.copies.clamp(1, holders.max(1));
     situation.map.shards().iter().all(|shard| {
         let owner = shard.owner.as_ref();
@@ -99,8 +99,8 @@ fn is_settled(situation: &Situation, nodes: &Nodes) -> bool {
         let is_pinned_elsewhere = shard
             .pin
             .as_ref()
-            .is_some_and(|pin| state(pin) == Some(State::Active) && target != Some(pin));
-        owner.is_some_and(|owner| !matches!(state(owner), None | Some(State::Dead)))
+            .is_some_and(|pin| state(pin) == Some(NodeState::Active) && target != Some(pin));
+        owner.is_some_and(|owner| !matches!(state(owner), None | Some(NodeState::Dead)))
             && target.is_some_and(stays)
             && !is_pinned_elsewhere
             && shard.replicas.iter().all(stays)
@@ -114,9 +114,9 @@ pub(super) fn carry_out(situation: &Situation, plan: Plan, room: usize) -> Vec<C
     let (mut assignments, mut moves) = (Vec::new(), Vec::new());
     for change in plan.changes {
         let Some(shard) = situation.map.shard(change.shard) else { continue };
-        match act(situation, shard, change) {
-            Some(Act::Assign(assignment)) => assignments.push(assignment),
-            Some(Act::Move(begin)) => moves.push(begin),
+        match owner_change(situation, shard, change) {
+            Some(OwnerChange::Assign(assignment)) => assignments.push(assignment),
+            Some(OwnerChange::Move(begin)) => moves.push(begin),
             None => {}
         }
     }
@@ -126,12 +126,12 @@ pub(super) fn carry_out(situation: &Situation, plan: Plan, room: usize) -> Vec<C
     assigns.chain(moves).collect()
 }
 
-enum Act {
+enum OwnerChange {
     Assign(Assignment),
     Move(Command),
 }
 
-fn act(situation: &Situation, shard: &Shard, change: Change) -> Option<Act> {
+fn owner_change(situation: &Situation, shard: &Shard, change: Change) -> Option<OwnerChange> {
     let Change { shard: number, owner, replicas, .. } = change;
     let can_hand_over = |now: &NodeName| {
         situation.map.members().contains_key(now) && !situation.memory.is_dead(now)
@@ -140,11 +140,11 @@ fn act(situation: &Situation, shard: &Shard, change: Change) -> Option<Act> {
     match &shard.owner {
         Some(now) if *now != owner && can_hand_over(now) => {
             let begin = Command::BeginMove { shard: number, seen, to: owner };
-            shard.moving_to.is_none().then_some(Act::Move(begin))
+            shard.moving_to.is_none().then_some(OwnerChange::Move(begin))
         }
         // The replicas change after the move.
         Some(now) if *now == owner && shard.moving_to.is_some() => None,
-        _ => Some(Act::Assign(Assignment { shard: number, seen, owner, replicas })),
+        _ => Some(OwnerChange::Assign(Assignment { shard: number, seen, owner, replicas })),
     }
 }
 
@@ -153,7 +153,8 @@ fn aborts(situation: &Situation, nodes: &Nodes) -> Vec<Command> {
     let shards = (0u32..).map(ShardId).zip(situation.map.shards());
     let is_lost = |shard: &Shard| {
         let target = shard.moving_to.as_ref().map(|to| nodes.get(to).map(|node| node.state));
-        target.is_some_and(|state| matches!(state, None | Some(State::Dead | State::Leaving)))
+        target
+            .is_some_and(|state| matches!(state, None | Some(NodeState::Dead | NodeState::Leaving)))
     };
     shards
         .filter(|(_, shard)| is_lost(shard))
@@ -175,11 +176,11 @@ fn nodes(situation: &Situation) -> Nodes {
         })
         .collect();
     // If no other node can take shards, one that has just returned does.
-    if nodes.values().all(|node| node.state != State::Active) {
+    if nodes.values().all(|node| node.state != NodeState::Active) {
         for (name, node) in &mut nodes {
             let returned = situation.memory.has_just_returned(name, situation.now, situation.rules);
-            if returned && node.state == State::Full && may_take(situation, name) {
-                node.state = State::Active;
+            if returned && node.state == NodeState::Full && may_take(situation, name) {
+                node.state = NodeState::Active;
             }
         }
     }
@@ -190,7 +191,7 @@ fn input_of(situation: &Situation, nodes: Nodes) -> Input {
     let shards = (0u32..).map(ShardId).zip(situation.map.shards());
     let shards = shards.map(|(number, shard)| placement::Shard {
         bytes: situation.memory.bytes(number),
-        owner: owner_to_be(situation, &nodes, shard),
+        owner: next_owner(situation, &nodes, shard),
         replicas: shard.replicas.clone(),
         pin: shard.pin.clone(),
     });
@@ -198,28 +199,28 @@ fn input_of(situation: &Situation, nodes: Nodes) -> Input {
     Input { nodes, shards, copies: situation.rules.copies }
 }
 
-fn owner_to_be(situation: &Situation, nodes: &Nodes, shard: &Shard) -> Option<NodeName> {
+fn next_owner(situation: &Situation, nodes: &Nodes, shard: &Shard) -> Option<NodeName> {
     let is_dead = shard.owner.as_ref().is_some_and(|owner| situation.memory.is_dead(owner));
     let is_welcome = |to: &&NodeName| {
         let state = nodes.get(*to).map(|node| node.state);
-        matches!(state, Some(State::Active | State::Full))
+        matches!(state, Some(NodeState::Active | NodeState::Full))
     };
     let arriving = shard.moving_to.as_ref().filter(is_welcome).filter(|_| !is_dead);
     arriving.or(shard.owner.as_ref()).cloned()
 }
 
-fn state(situation: &Situation, name: &NodeName, member: &Member) -> State {
+fn state(situation: &Situation, name: &NodeName, member: &Member) -> NodeState {
     let peer = situation.peers.get(name);
     if situation.memory.is_dead(name) {
-        State::Dead
+        NodeState::Dead
     } else if member.leaving || peer.is_some_and(|peer| peer.draining) {
-        State::Leaving
+        NodeState::Leaving
     } else if !may_take(situation, name)
         || situation.memory.has_just_returned(name, situation.now, situation.rules)
     {
-        State::Full
+        NodeState::Full
     } else {
-        State::Active
+        NodeState::Active
     }
 }
 
@@ -237,7 +238,7 @@ fn is_forming(situation: &Situation) -> bool {
     if memory.watching_for(*now) >= rules.form_timeout {
         return false;
     }
-    map.members().len() < rules.expected_nodes || memory.same_for(*now) < rules.settle
+    map.members().len() < rules.expected_nodes || memory.stable_for(*now) < rules.settle
 }
 
 /// Returns whether to look for shards to move for balance: all shards are served, none moves, and the last check is

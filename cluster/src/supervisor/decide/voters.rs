@@ -21,16 +21,16 @@ pub(super) fn next_change(situation: &Situation) -> Option<Action> {
     if situation.raft.changing {
         return Some(Action::Settle);
     }
-    let group = Group::new(situation);
+    let group = VoterState::new(situation);
     group
-        .bring_the_log()
+        .add_learner_if_needed()
         .or_else(|| group.change_voters())
-        .or_else(|| group.tidy())
+        .or_else(|| group.remove_unneeded_learner())
         .or_else(|| readdress(situation))
 }
 
 /// The state of the Raft group, evaluated once for a decision.
-struct Group<'a> {
+struct VoterState<'a> {
     situation: &'a Situation<'a>,
     wanted: usize,
     /// Voters that have been lost long enough to be replaced.
@@ -41,7 +41,7 @@ struct Group<'a> {
     is_late: bool,
 }
 
-impl<'a> Group<'a> {
+impl<'a> VoterState<'a> {
     fn new(situation: &'a Situation<'a>) -> Self {
         let raft = situation.raft;
         let lost = raft.voters.iter().filter(|(id, voter)| is_lost(situation, **id, &voter.name));
@@ -84,7 +84,7 @@ impl<'a> Group<'a> {
     }
 
     /// Adds a learner if there are too few for the missing votes.
-    fn bring_the_log(&self) -> Option<Action> {
+    fn add_learner_if_needed(&self) -> Option<Action> {
         if self.is_late || self.ready.len() >= self.needed() {
             return None;
         }
@@ -96,7 +96,7 @@ impl<'a> Group<'a> {
     fn change_voters(&self) -> Option<Action> {
         let raft = self.situation.raft;
         let voters: BTreeSet<RaftId> = raft.voters.keys().copied().collect();
-        let mut add = if self.is_late { Vec::new() } else { self.best(&voters) };
+        let mut add = if self.is_late { Vec::new() } else { self.best_learners(&voters) };
         let there = (self.healthy() + add.len()).min(self.wanted);
         // Lost voters without a successor keep their votes, as long as the others are a majority.
         let mut kept = self.lost.len().min(self.wanted - there).min(there.saturating_sub(1));
@@ -122,12 +122,13 @@ impl<'a> Group<'a> {
     }
 
     /// Returns the learners to promote, each from the zone with the fewest voters.
-    fn best(&self, voters: &BTreeSet<RaftId>) -> Vec<RaftId> {
+    fn best_learners(&self, voters: &BTreeSet<RaftId>) -> Vec<RaftId> {
         let mut voters: BTreeSet<RaftId> = voters.difference(&self.lost).copied().collect();
         let mut left = self.ready.clone();
         let mut best = Vec::new();
         while best.len() < self.needed()
-            && let Some(id) = left.iter().min_by_key(|id| self.crowd(**id, &voters)).copied()
+            && let Some(id) =
+                left.iter().min_by_key(|id| self.voters_in_zone(**id, &voters)).copied()
         {
             left.retain(|other| *other != id);
             voters.insert(id);
@@ -146,7 +147,7 @@ impl<'a> Group<'a> {
             let next = named.max_by_key(|(id, voter)| {
                 let member = map.members().get(&voter.name);
                 let is_staying = member.is_some_and(|member| !member.leaving);
-                let crowd = self.crowd(**id, &voters);
+                let crowd = self.voters_in_zone(**id, &voters);
                 let is_away = !self.is_alive(**id);
                 (**id != raft.id, is_away, !is_staying, crowd, voter.name.clone(), **id)
             });
@@ -171,7 +172,7 @@ impl<'a> Group<'a> {
     }
 
     /// Removes a learner that is lost or no longer needed.
-    fn tidy(&self) -> Option<Action> {
+    fn remove_unneeded_learner(&self) -> Option<Action> {
         let situation = self.situation;
         let is_needed = self.needed() > 0;
         let mut learners = situation.raft.learners.iter();
@@ -208,7 +209,7 @@ impl<'a> Group<'a> {
     }
 
     /// Returns how many of these voters are in the same zone as a member of the group.
-    fn crowd(&self, id: RaftId, voters: &BTreeSet<RaftId>) -> usize {
+    fn voters_in_zone(&self, id: RaftId, voters: &BTreeSet<RaftId>) -> usize {
         let raft = self.situation.raft;
         let zone = |id: &RaftId| {
             let member = raft.voters.get(id).or_else(|| raft.learners.get(id))?;

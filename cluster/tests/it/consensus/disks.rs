@@ -3,7 +3,7 @@
 use aeterna_cluster::consensus::{ConsensusConfig, ConsensusError, Role};
 use uuid::Uuid;
 
-use super::group::{CLUSTER, Group, SHARDS, join, soon};
+use super::group::{CLUSTER, Group, SHARDS, join, with_timeout};
 
 async fn refused(group: &Group, config: ConsensusConfig) -> String {
     match group.try_open(config).await {
@@ -49,7 +49,7 @@ async fn a_disk_is_opened_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_damaged_file_is_named_with_what_to_do() {
+async fn the_error_for_a_damaged_file_has_its_path_and_a_remedy() {
     let group = Group::of(1).await;
     group.stop(0).await;
     let file = group.folder(0).join("raft.redb");
@@ -76,7 +76,7 @@ async fn settings_that_contradict_each_other_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_was_stopped_says_so() {
+async fn a_stopped_node_reports_it() {
     let group = Group::of(1).await;
     let node = group.node(0);
     let mut status = node.watch_status();
@@ -87,7 +87,7 @@ async fn a_node_that_was_stopped_says_so() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_dropped_lets_go_of_the_disk() {
+async fn dropping_a_member_unlocks_its_file() {
     let group = Group::new(SHARDS);
     let first = group.try_open(group.config(0)).await.unwrap();
     let id = first.raft_id();
@@ -101,5 +101,5 @@ async fn who_is_dropped_lets_go_of_the_disk() {
             }
         }
     };
-    assert_eq!(soon("the disk", again).await.raft_id(), id);
+    assert_eq!(with_timeout("the disk", again).await.raft_id(), id);
 }

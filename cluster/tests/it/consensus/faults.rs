@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use aeterna_cluster::consensus::ProposeError;
 
-use super::group::{Group, capacity, join, node, soon};
+use super::group::{Group, capacity, join, node, with_timeout};
 
 // Runs in real time on several threads, to find races.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -31,11 +31,11 @@ async fn nothing_acknowledged_is_lost_when_voters_restart_at_any_moment() {
         group.restart(victim).await;
         // Wait for at least one command in each round, so that each restart meets another state.
         let leader = group.leader().await;
-        group.sees(leader, |map| capacity(map, 0) > Some(before)).await;
+        group.wait_for_map(leader, |map| capacity(map, 0) > Some(before)).await;
         assert!(capacity(&group.node(leader).map(), 0) >= Some(before));
     }
     stop.store(true, Ordering::SeqCst);
-    soon("the client", client).await.unwrap();
+    with_timeout("the client", client).await.unwrap();
     let map = group.same_map().await;
     assert_eq!(capacity(&map, 0), Some(acknowledged.load(Ordering::SeqCst)));
 }
@@ -126,7 +126,7 @@ async fn a_voter_whose_disk_was_lost_is_replaced() {
     let third = (0..3).find(|number| *number != victim && *number != leader).unwrap();
     group.stop(third).await;
     assert_eq!(group.propose(join(0, 2)).await, [Ok(())]);
-    group.sees(victim, |map| capacity(map, 0) == Some(2)).await;
+    group.wait_for_map(victim, |map| capacity(map, 0) == Some(2)).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -144,12 +144,12 @@ async fn a_leader_that_is_cut_off_acknowledges_nothing() {
     let new = group.leader_among(|number| number != old).await;
     assert_eq!(group.node(new).propose(join(0, 2)).await, Ok(vec![Ok(())]));
     assert!(group.node(old).confirm_leadership().await.is_err());
-    let late = soon("the late proposal", late).await.unwrap();
+    let late = with_timeout("the late proposal", late).await.unwrap();
     assert!(late.is_err(), "{late:?}");
     assert_eq!(capacity(&group.node(old).map(), 0), Some(1), "an old map, and no other");
 
     group.heal();
-    group.sees(old, |map| capacity(map, 0) == Some(2)).await;
+    group.wait_for_map(old, |map| capacity(map, 0) == Some(2)).await;
     assert_eq!(group.propose(join(0, 3)).await, [Ok(())]);
     assert_eq!(capacity(&*group.same_map().await, 0), Some(3));
 }

@@ -25,7 +25,7 @@ pub const SHARDS: u32 = 8;
 const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Waits for a future, and fails after [`PATIENCE`].
-pub async fn soon<F: Future>(what: &str, future: F) -> F::Output {
+pub async fn with_timeout<F: Future>(what: &str, future: F) -> F::Output {
     timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("{what}: not within {PATIENCE:?}"))
 }
 
@@ -33,7 +33,7 @@ pub async fn soon<F: Future>(what: &str, future: F) -> F::Output {
 pub type Loss = Box<dyn Fn(&str, &str, &[u8]) -> bool + Send>;
 
 #[derive(Default)]
-pub struct Net {
+pub struct FakeNetwork {
     listeners: Mutex<BTreeMap<String, Arc<Consensus>>>,
     cut: Mutex<BTreeSet<(String, String)>>,
     pub loss: Mutex<Option<Loss>>,
@@ -41,20 +41,20 @@ pub struct Net {
     pub sent: Mutex<Vec<(&'static str, usize)>>,
 }
 
-impl Net {
+impl FakeNetwork {
     fn loses(&self, from: &str, to: &str, payload: &[u8]) -> bool {
         let cut = self.cut.lock().unwrap().contains(&(from.to_owned(), to.to_owned()));
         cut || self.loss.lock().unwrap().as_ref().is_some_and(|loss| loss(from, to, payload))
     }
 }
 
-struct Wire {
-    net: Arc<Net>,
+struct FakeTransport {
+    net: Arc<FakeNetwork>,
     from: String,
 }
 
 #[async_trait]
-impl RaftTransport for Wire {
+impl RaftTransport for FakeTransport {
     async fn call(
         &self,
         target: RaftId,
@@ -81,7 +81,7 @@ impl RaftTransport for Wire {
 }
 
 pub struct Group {
-    pub net: Arc<Net>,
+    pub net: Arc<FakeNetwork>,
     nodes: Mutex<BTreeMap<usize, Arc<Consensus>>>,
     folders: TempDir,
     /// The folder of each node. It changes after a loss of the disk.
@@ -134,7 +134,7 @@ impl Group {
     pub async fn with_shards(voters: usize, shards: u32) -> Self {
         let group = Self::new(shards);
         group.open(0).await;
-        soon("initialisation", group.node(0).initialize()).await.unwrap();
+        with_timeout("initialisation", group.node(0).initialize()).await.unwrap();
         for number in 1..voters {
             group.open(number).await;
             group.add_voter(number).await;
@@ -159,12 +159,12 @@ impl Group {
     }
 
     pub async fn try_open(&self, config: ConsensusConfig) -> Result<Consensus, ConsensusError> {
-        let wire = Wire { net: self.net.clone(), from: config.address.clone() };
+        let wire = FakeTransport { net: self.net.clone(), from: config.address.clone() };
         Consensus::open(config, Arc::new(wire)).await
     }
 
     pub async fn open(&self, number: usize) {
-        let opened = soon("opening", self.try_open(self.config(number))).await.unwrap();
+        let opened = with_timeout("opening", self.try_open(self.config(number))).await.unwrap();
         let opened = Arc::new(opened);
         let (mut status, changed) = (opened.watch_status(), self.changed.clone());
         tokio::spawn(async move {
@@ -180,7 +180,7 @@ impl Group {
     pub async fn stop(&self, number: usize) {
         self.net.listeners.lock().unwrap().remove(&address(number));
         let node = self.nodes.lock().unwrap().remove(&number).unwrap();
-        soon("shutdown", node.shutdown()).await;
+        with_timeout("shutdown", node.shutdown()).await;
     }
 
     /// Restarts a node, and checks that it still has the map and term that it had shown.
@@ -252,7 +252,7 @@ impl Group {
                 let _ = timeout(Duration::from_millis(200), changed.changed()).await;
             }
         };
-        soon("a leader", found).await
+        with_timeout("a leader", found).await
     }
 
     /// Repeats an operation on the current leader until it succeeds.
@@ -280,7 +280,7 @@ impl Group {
                 }
             }
         };
-        soon("what the leader was asked for", done).await
+        with_timeout("what the leader was asked for", done).await
     }
 
     pub async fn propose(&self, command: Command) -> Outcome {
@@ -322,16 +322,23 @@ impl Group {
     /// Waits until a node's status meets a condition.
     pub async fn status(&self, number: usize, what: impl Fn(&Status) -> bool) -> Status {
         let mut statuses = self.node(number).watch_status();
-        soon(&format!("the status on node {number}"), statuses.wait_for(|status| what(status)))
-            .await
-            .unwrap()
-            .clone()
+        with_timeout(
+            &format!("the status on node {number}"),
+            statuses.wait_for(|status| what(status)),
+        )
+        .await
+        .unwrap()
+        .clone()
     }
 
     /// Waits until a node's map meets a condition.
-    pub async fn sees(&self, number: usize, what: impl Fn(&ShardMap) -> bool) -> Arc<ShardMap> {
+    pub async fn wait_for_map(
+        &self,
+        number: usize,
+        what: impl Fn(&ShardMap) -> bool,
+    ) -> Arc<ShardMap> {
         let mut maps = self.node(number).watch_map();
-        soon(&format!("the map on node {number}"), maps.wait_for(|map| what(map)))
+        with_timeout(&format!("the map on node {number}"), maps.wait_for(|map| what(map)))
             .await
             .unwrap()
             .clone()
@@ -343,7 +350,7 @@ impl Group {
         let map = self.node(leader).map();
         for number in self.numbers() {
             let version = map.version();
-            assert_eq!(self.sees(number, |map| map.version() >= version).await, map);
+            assert_eq!(self.wait_for_map(number, |map| map.version() >= version).await, map);
         }
         map
     }

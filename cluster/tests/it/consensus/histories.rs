@@ -9,15 +9,15 @@ use aeterna_cluster::consensus::Consensus;
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
 use aeterna_cluster::shard_map::{Assignment, Command, ShardMap};
 
-use super::group::{Group, SHARDS, join, name, soon};
+use super::group::{Group, SHARDS, join, name, with_timeout};
 
 const VOTERS: usize = 5;
 const FAULTS: usize = 14;
 
 /// A pseudo-random sequence that depends only on its seed (splitmix64).
-struct Luck(u64);
+struct Random(u64);
 
-impl Luck {
+impl Random {
     fn below(&mut self, limit: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -85,7 +85,7 @@ fn follow(node: Arc<Consensus>, history: Shared) {
 }
 
 /// Assigns shards to random nodes, based on the map of one node and proposed through another.
-async fn client(group: Arc<Group>, history: Shared, mut luck: Luck) {
+async fn client(group: Arc<Group>, history: Shared, mut luck: Random) {
     loop {
         tokio::time::sleep(Duration::from_millis(luck.below(300) as u64)).await;
         let numbers = group.numbers();
@@ -103,7 +103,7 @@ async fn client(group: Arc<Group>, history: Shared, mut luck: Luck) {
     }
 }
 
-async fn fault(group: &Group, history: &Shared, luck: &mut Luck) {
+async fn fault(group: &Group, history: &Shared, luck: &mut Random) {
     let nodes: Vec<usize> = (0..VOTERS).collect();
     let (one, split) = (luck.below(VOTERS), 1 + luck.below(VOTERS - 1));
     match luck.below(6) {
@@ -143,9 +143,9 @@ async fn run(seed: u64) {
         follow(group.node(number), history.clone());
         assert_eq!(group.propose(join(number, 100)).await, [Ok(())]);
     }
-    let client = |seed| tokio::spawn(client(group.clone(), history.clone(), Luck(seed)));
+    let client = |seed| tokio::spawn(client(group.clone(), history.clone(), Random(seed)));
     let clients: Vec<_> = (0..3).map(|number| client(seed * 31 + number)).collect();
-    let mut luck = Luck(seed);
+    let mut luck = Random(seed);
     for number in 0..FAULTS {
         tokio::time::sleep(Duration::from_millis(luck.below(3000) as u64)).await;
         fault(&group, &history, &mut luck).await;
@@ -156,7 +156,7 @@ async fn run(seed: u64) {
     }
     for client in clients {
         client.abort();
-        assert!(soon("a client", client).await.is_err_and(|error| error.is_cancelled()));
+        assert!(with_timeout("a client", client).await.is_err_and(|error| error.is_cancelled()));
     }
     group.heal();
     assert_eq!(group.propose(join(0, 7)).await, [Ok(())]);
@@ -167,7 +167,7 @@ async fn run(seed: u64) {
 }
 
 #[test]
-fn whatever_was_seen_fits_together() {
+fn observed_maps_and_acknowledgements_are_consistent() {
     for seed in 0..3 {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_all().start_paused(true).build().unwrap();

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use aeterna_cluster::consensus::{ConsensusError, ProposeError, RaftDisk, Remains};
+use aeterna_cluster::consensus::{ConsensusError, DiskContents, ProposeError, RaftDisk};
 use aeterna_cluster::name::{Epoch, ShardId};
 use aeterna_cluster::shard_map::{Assignment, Command, ShardMap};
 
-use super::group::{CLUSTER, Group, SHARDS, capacity, join, name, node, soon};
+use super::group::{CLUSTER, Group, SHARDS, capacity, join, name, node, with_timeout};
 
-async fn remains(group: &Group, number: usize) -> Option<Remains> {
+async fn contents(group: &Group, number: usize) -> Option<DiskContents> {
     let disk = RaftDisk::open(&group.folder(number)).await.unwrap();
-    let remains = disk.remains(CLUSTER, SHARDS).await.unwrap();
+    let remains = disk.contents(CLUSTER, SHARDS).await.unwrap();
     disk.close().await;
     remains
 }
@@ -19,18 +19,18 @@ async fn remains(group: &Group, number: usize) -> Option<Remains> {
 /// Recreates the group on the disk of a stopped node.
 async fn recover(group: &Group, number: usize, incarnation: u32, known: &[(u32, u64)]) {
     let disk = RaftDisk::open(&group.folder(number)).await.unwrap();
-    let remains = disk.remains(CLUSTER, SHARDS).await.unwrap();
+    let remains = disk.contents(CLUSTER, SHARDS).await.unwrap();
     let map = remains.as_ref().and_then(|remains| remains.map.clone());
     let known: BTreeMap<ShardId, Epoch> =
         known.iter().map(|(shard, epoch)| (ShardId(*shard), Epoch(*epoch))).collect();
-    let map = map.unwrap_or_else(|| ShardMap::new(CLUSTER, SHARDS)).made_anew(incarnation, &known);
-    disk.make_anew(node(number), incarnation, map, remains.as_ref()).await.unwrap();
+    let map = map.unwrap_or_else(|| ShardMap::new(CLUSTER, SHARDS)).recreated(incarnation, &known);
+    disk.recreate(node(number), incarnation, map, remains.as_ref()).await.unwrap();
     group.incarnation.store(incarnation, Ordering::Relaxed);
     group.open(number).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_survivor_makes_the_group_anew_and_nothing_of_the_old_one_disturbs_it() {
+async fn one_survivor_recreates_the_group_and_ignores_the_old_one() {
     let group = Group::of(5).await;
     for number in 0..5 {
         group.propose(join(number, 100)).await;
@@ -42,7 +42,7 @@ async fn one_survivor_makes_the_group_anew_and_nothing_of_the_old_one_disturbs_i
     for number in [leader, lost, away, survivor] {
         group.stop(number).await;
     }
-    let left = remains(&group, survivor).await.unwrap();
+    let left = contents(&group, survivor).await.unwrap();
     assert_eq!((left.voters.len(), left.map.as_ref().unwrap().members().len()), (5, 5));
     // The running node of the old group campaigns in ever higher terms.
     group.status(running, |status| status.term > 20).await;
@@ -82,7 +82,7 @@ async fn one_survivor_makes_the_group_anew_and_nothing_of_the_old_one_disturbs_i
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_log_has_counts_to_its_last_entry() {
+async fn recovery_applies_the_whole_log() {
     let group = Group::of(3).await;
     group.propose(join(0, 1)).await;
     group.same_map().await;
@@ -94,14 +94,14 @@ async fn what_the_log_has_counts_to_its_last_entry() {
     assert!(proposed.is_err(), "{proposed:?}");
     assert_eq!(capacity(&group.node(leader).map(), 0), Some(1));
     group.stop(leader).await;
-    let left = remains(&group, leader).await.unwrap();
+    let left = contents(&group, leader).await.unwrap();
     assert_eq!(capacity(&left.map.unwrap(), 0), Some(2));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_group_is_made_anew_from_nothing() {
+async fn a_group_is_recreated_from_an_empty_disk() {
     let group = Group::new(SHARDS);
-    assert!(remains(&group, 0).await.is_none());
+    assert!(contents(&group, 0).await.is_none());
     recover(&group, 0, 3, &[(2, 40)]).await;
     assert_eq!(group.leader().await, 0);
     let map = group.node(0).map();
@@ -127,7 +127,7 @@ async fn a_group_is_made_anew_from_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn when_the_disk_that_recovered_is_lost_too_an_older_one_makes_the_group_anew_again() {
+async fn an_older_disk_recreates_the_group_after_a_second_loss() {
     let group = Group::of(3).await;
     group.propose(join(0, 1)).await;
     group.same_map().await;
@@ -141,7 +141,7 @@ async fn when_the_disk_that_recovered_is_lost_too_an_older_one_makes_the_group_a
     // When it starts, it sets its old file aside and waits for a group that no longer exists.
     group.open(1).await;
     group.stop(1).await;
-    let left = remains(&group, 1).await.unwrap();
+    let left = contents(&group, 1).await.unwrap();
     assert_eq!((left.incarnation, left.voters.len(), left.map), (1, 0, None));
     recover(&group, 1, 2, &[(0, 1_003)]).await;
     assert_eq!(group.leader_among(|number| number == 1).await, 1);
@@ -152,7 +152,7 @@ async fn when_the_disk_that_recovered_is_lost_too_an_older_one_makes_the_group_a
     group.open(2).await;
     group.add_voter(2).await;
     assert_eq!(group.propose(join(2, 3)).await, [Ok(())]);
-    group.sees(2, |map| map.incarnation() == 2 && capacity(map, 2) == Some(3)).await;
+    group.wait_for_map(2, |map| map.incarnation() == 2 && capacity(map, 2) == Some(3)).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -161,11 +161,11 @@ async fn a_disk_in_use_or_of_another_cluster_is_not_touched() {
     assert!(matches!(RaftDisk::open(&group.folder(0)).await, Err(ConsensusError::Open { .. })));
     group.stop(0).await;
     let disk = RaftDisk::open(&group.folder(0)).await.unwrap();
-    let other = disk.remains(uuid::Uuid::from_u128(9), SHARDS).await;
+    let other = disk.contents(uuid::Uuid::from_u128(9), SHARDS).await;
     assert!(matches!(other, Err(ConsensusError::OtherDisk { .. })), "{other:?}");
-    let other = disk.remains(CLUSTER, SHARDS + 1).await;
+    let other = disk.contents(CLUSTER, SHARDS + 1).await;
     assert!(other.unwrap_err().to_string().contains("8 shards"));
     disk.close().await;
     group.open(0).await;
-    assert_eq!(soon("the group", group.propose(join(0, 1))).await, [Ok(())]);
+    assert_eq!(with_timeout("the group", group.propose(join(0, 1))).await, [Ok(())]);
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use aeterna_cluster::consensus::{ProposeError, RaftId, Role};
 use aeterna_cluster::shard_map::Refusal;
 
-use super::group::{CLUSTER, Group, SHARDS, capacity, join, name, node, soon};
+use super::group::{CLUSTER, Group, SHARDS, capacity, join, name, node, with_timeout};
 
 #[tokio::test(start_paused = true)]
 async fn three_nodes_agree_on_the_map() {
@@ -80,7 +80,7 @@ async fn a_group_grows_to_five_and_shrinks_to_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_disk_that_nobody_has_heard_from_gets_no_vote() {
+async fn a_silent_learner_gets_no_vote() {
     let group = Group::of(1).await;
     let silent = RaftId(4711);
     let (silents, none) = (BTreeSet::from([silent]), BTreeSet::new());
@@ -109,11 +109,11 @@ async fn a_voter_may_move_to_another_address() {
     // No node listens at that address, which only costs a minority.
     assert_eq!(group.propose(join(0, 100)).await, [Ok(())]);
     group.node(leader).add_learner(id, node(other)).await.unwrap();
-    group.sees(other, |map| capacity(map, 0) == Some(100)).await;
+    group.wait_for_map(other, |map| capacity(map, 0) == Some(100)).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_was_removed_learns_it_and_stops_asking_for_votes() {
+async fn a_removed_member_stops_campaigning() {
     let group = Group::of(3).await;
     let leader = group.leader().await;
     let gone = (leader + 1) % 3;
@@ -131,7 +131,7 @@ async fn who_was_removed_learns_it_and_stops_asking_for_votes() {
 
     group.add_voter(gone).await;
     group.status(gone, |status| !status.removed).await;
-    group.sees(gone, |map| capacity(map, 0) == Some(100)).await;
+    group.wait_for_map(gone, |map| capacity(map, 0) == Some(100)).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -160,7 +160,7 @@ async fn a_change_whose_leader_was_lost_is_finished_by_the_next() {
         group.status(*number, |status| status.changing).await;
     }
     group.stop(leader).await;
-    assert!(soon("the change", half).await.unwrap().is_err());
+    assert!(with_timeout("the change", half).await.unwrap().is_err());
     *group.net.loss.lock().unwrap() = None;
 
     let next = group.leader().await;

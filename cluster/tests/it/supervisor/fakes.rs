@@ -12,7 +12,8 @@ use aeterna_cluster::router::Router;
 use aeterna_cluster::shard_map::{Assignment, Command, Outcome, ShardMap};
 use aeterna_cluster::supervisor::view::{PeerView, PeersView, RaftView};
 use aeterna_cluster::supervisor::{
-    ConsensusApi, MembershipApi, Parts, PeerApi, PeerFailure, ProposeFailure, Proposed, ShardHost,
+    ConsensusApi, MembershipApi, PeerApi, PeerFailure, ProposeFailure, Proposed, ShardHost,
+    SupervisorParts,
 };
 use async_trait::async_trait;
 use tokio::sync::watch;
@@ -103,10 +104,10 @@ impl Fake {
         fake
     }
 
-    pub fn parts(self: &Arc<Self>, host: Arc<dyn ShardHost>) -> Parts {
+    pub fn parts(self: &Arc<Self>, host: Arc<dyn ShardHost>) -> SupervisorParts {
         let shards = u32::try_from(self.map.borrow().shards().len()).unwrap();
         let router = Router::new(name(0), CLUSTER, shards, self.clone(), self.clone());
-        Parts {
+        SupervisorParts {
             consensus: self.clone(),
             membership: self.clone(),
             host,

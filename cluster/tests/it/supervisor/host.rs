@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
-use aeterna_cluster::supervisor::{Held, HeldState, HostError, ShardHost};
+use aeterna_cluster::supervisor::{HostError, HostedShard, HostedState, ShardHost};
 use async_trait::async_trait;
 use tokio::sync::watch;
 
@@ -18,7 +18,7 @@ pub enum Event {
 
 /// The cold storage of all nodes.
 #[derive(Default)]
-pub struct Cold {
+pub struct FakeColdStorage {
     shards: Mutex<BTreeMap<ShardId, Stored>>,
     events: Mutex<Vec<(NodeName, Event)>>,
 }
@@ -29,7 +29,7 @@ struct Stored {
     writes: u64,
 }
 
-impl Cold {
+impl FakeColdStorage {
     pub fn events(&self) -> Vec<(NodeName, Event)> {
         self.events.lock().unwrap().clone()
     }
@@ -47,7 +47,7 @@ impl Cold {
 
 pub struct Host {
     name: NodeName,
-    cold: Arc<Cold>,
+    cold: Arc<FakeColdStorage>,
     held: Mutex<BTreeMap<ShardId, Open>>,
     /// While false, activations wait.
     gate: watch::Sender<bool>,
@@ -60,12 +60,12 @@ pub struct Host {
 #[derive(Clone, Copy)]
 struct Open {
     epoch: Epoch,
-    state: HeldState,
+    state: HostedState,
     writes: u64,
 }
 
 impl Host {
-    pub fn new(name: NodeName, cold: &Arc<Cold>) -> Self {
+    pub fn new(name: NodeName, cold: &Arc<FakeColdStorage>) -> Self {
         Self {
             name,
             cold: Arc::clone(cold),
@@ -102,13 +102,13 @@ impl Host {
 
     pub fn copies(&self) -> BTreeMap<ShardId, Epoch> {
         let held = self.held.lock().unwrap();
-        let copies = held.iter().filter(|(_, open)| open.state == HeldState::Replica);
+        let copies = held.iter().filter(|(_, open)| open.state == HostedState::Replica);
         copies.map(|(shard, open)| (*shard, open.epoch)).collect()
     }
 
     pub fn serving(&self) -> BTreeMap<ShardId, Epoch> {
         let held = self.held.lock().unwrap();
-        let serving = held.iter().filter(|(_, open)| open.state == HeldState::Serving);
+        let serving = held.iter().filter(|(_, open)| open.state == HostedState::Serving);
         serving.map(|(shard, open)| (*shard, open.epoch)).collect()
     }
 
@@ -116,7 +116,7 @@ impl Host {
     pub fn write(&self, shard: ShardId) {
         let mut held = self.held.lock().unwrap();
         let open = held.get_mut(&shard).unwrap();
-        assert_eq!(open.state, HeldState::Serving);
+        assert_eq!(open.state, HostedState::Serving);
         open.writes += 1;
     }
 
@@ -125,7 +125,7 @@ impl Host {
     }
 
     pub fn lose(&self, shard: ShardId) {
-        self.held.lock().unwrap().get_mut(&shard).unwrap().state = HeldState::Failed;
+        self.held.lock().unwrap().get_mut(&shard).unwrap().state = HostedState::Failed;
     }
 
     fn note(&self, event: Event) {
@@ -177,11 +177,12 @@ impl ShardHost for Host {
             *stored
         };
         let mut held = self.held.lock().unwrap();
-        let before =
-            held.get(&shard).filter(|open| open.epoch == epoch && open.state != HeldState::Replica);
+        let before = held
+            .get(&shard)
+            .filter(|open| open.epoch == epoch && open.state != HostedState::Replica);
         let before = before.map(|open| open.writes);
         let writes = before.unwrap_or(stored.writes);
-        held.insert(shard, Open { epoch, state: HeldState::Serving, writes });
+        held.insert(shard, Open { epoch, state: HostedState::Serving, writes });
         drop(held);
         self.note(Event::Activated(shard, epoch));
         Ok(())
@@ -191,7 +192,7 @@ impl ShardHost for Host {
         self.may_fail()?;
         if self.serves_on {
             let stored = self.cold.shards.lock().unwrap().get(&shard).copied().unwrap_or_default();
-            let copy = Open { epoch, state: HeldState::Replica, writes: stored.writes };
+            let copy = Open { epoch, state: HostedState::Replica, writes: stored.writes };
             self.held.lock().unwrap().insert(shard, copy);
             self.note(Event::Copied(shard, epoch));
         }
@@ -205,7 +206,7 @@ impl ShardHost for Host {
         self.may_fail()?;
         self.upload(shard)?;
         if let Some(open) = self.held.lock().unwrap().get_mut(&shard) {
-            open.state = HeldState::HandedOver;
+            open.state = HostedState::HandedOver;
         }
         self.note(Event::HandedOver(shard));
         Ok(())
@@ -222,10 +223,10 @@ impl ShardHost for Host {
         Ok(())
     }
 
-    fn held(&self) -> Vec<Held> {
+    fn held(&self) -> Vec<HostedShard> {
         let held = self.held.lock().unwrap();
         held.iter()
-            .map(|(shard, open)| Held {
+            .map(|(shard, open)| HostedShard {
                 shard: *shard,
                 epoch: open.epoch,
                 state: open.state,

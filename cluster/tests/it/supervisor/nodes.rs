@@ -11,11 +11,13 @@ use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
 use aeterna_cluster::gossip::seal::{ClusterKey, ClusterKeys};
 use aeterna_cluster::gossip::{Facts, GossipConfig, Membership};
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
-use aeterna_cluster::peers::{Answers, Guard, Peers, PeersConfig, system_clock};
+use aeterna_cluster::peers::{ControlService, Guard, Peers, PeersConfig, system_clock};
 use aeterna_cluster::router::Router;
 use aeterna_cluster::shard_map::ShardMap;
 use aeterna_cluster::supervisor::rules::Rules;
-use aeterna_cluster::supervisor::{GossipAdapter, Parts, ShardHost, Supervisor, SupervisorConfig};
+use aeterna_cluster::supervisor::{
+    GossipAdapter, ShardHost, Supervisor, SupervisorConfig, SupervisorParts,
+};
 use aeterna_proto::node_server::{Node as NodeService, NodeServer};
 use aeterna_proto::{
     ForwardRequest, ForwardResponse, ProposeRequest, ProposeResponse, RaftRequest, RaftResponse,
@@ -32,7 +34,7 @@ use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 use uuid::Uuid;
 
-use super::host::{Cold, Host};
+use super::host::{FakeColdStorage, Host};
 
 pub const CLUSTER: Uuid = Uuid::from_u128(0x5e1f);
 pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -40,7 +42,7 @@ pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The node's gRPC service without searches.
-pub struct Service(pub Answers);
+pub struct Service(pub ControlService);
 
 #[tonic::async_trait]
 impl NodeService for Service {
@@ -110,7 +112,7 @@ pub struct Node {
 
 pub struct Nodes {
     folder: TempDir,
-    pub cold: Arc<Cold>,
+    pub cold: Arc<FakeColdStorage>,
     pub nodes: BTreeMap<usize, Node>,
     shards: u32,
     seed: Option<SocketAddr>,
@@ -191,7 +193,7 @@ impl Nodes {
             tick: Duration::from_millis(50),
             ..SupervisorConfig::default()
         };
-        let parts = Parts {
+        let parts = SupervisorParts {
             consensus: consensus.clone(),
             membership: view,
             host: host.clone(),
@@ -199,7 +201,7 @@ impl Nodes {
             router: router.clone(),
         };
         let supervisor = Supervisor::start(config, parts);
-        let answers = Answers {
+        let answers = ControlService {
             consensus: consensus.clone(),
             router: router.clone(),
             proposals: Arc::clone(supervisor.proposals()),
@@ -214,7 +216,8 @@ impl Nodes {
             server.serve_with_incoming_shutdown(service, incoming, stopped).await.unwrap();
         });
         let facts = tokio::sync::watch::Sender::new(facts);
-        let telling = tell(membership.clone(), router.clone(), host.clone(), facts.subscribe());
+        let telling =
+            publish_facts(membership.clone(), router.clone(), host.clone(), facts.subscribe());
         let tasks = vec![tokio::spawn(telling).abort_handle()];
         let supervisor = Some(supervisor);
         let name = name(number);
@@ -348,18 +351,18 @@ impl Nodes {
         }
     }
 
-    pub async fn tell(&self, number: usize, change: impl FnOnce(&mut Facts)) {
+    pub async fn update_facts(&self, number: usize, change: impl FnOnce(&mut Facts)) {
         self.node(number).facts.send_modify(change);
     }
 }
 
 /// Waits for a future, and fails after [`PATIENCE`].
-pub async fn soon<F: Future>(what: &str, future: F) -> F::Output {
+pub async fn with_timeout<F: Future>(what: &str, future: F) -> F::Output {
     timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("not within {PATIENCE:?}: {what}"))
 }
 
 /// Keeps the gossiped facts of a running node up to date.
-async fn tell(
+async fn publish_facts(
     membership: Arc<Membership>,
     router: Arc<Router>,
     host: Arc<Host>,

@@ -6,7 +6,7 @@ use aeterna_cluster::name::{Epoch, ShardId};
 use aeterna_cluster::shard_map::Command;
 
 use super::host::Event;
-use super::nodes::{HEARTBEAT_TIMEOUT, Nodes, name, soon};
+use super::nodes::{HEARTBEAT_TIMEOUT, Nodes, name, with_timeout};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stopped_nodes_shards_move_to_the_others() {
@@ -69,9 +69,9 @@ async fn a_drained_node_hands_over_what_it_wrote() {
     for shard in &owned {
         nodes.node(leaving).host.write(*shard);
     }
-    nodes.tell(leaving, |facts| facts.draining = true).await;
+    nodes.update_facts(leaving, |facts| facts.draining = true).await;
     let supervisor = nodes.node(leaving).supervisor.as_ref().unwrap();
-    let drained = soon("drained", supervisor.drain(Duration::from_secs(30))).await;
+    let drained = with_timeout("drained", supervisor.drain(Duration::from_secs(30))).await;
     assert_eq!((&drained.handed_over, &drained.left, drained.closed), (&owned, &vec![], true));
     nodes.until("every shard is served", Nodes::all_served).await;
     for shard in owned {
@@ -98,16 +98,16 @@ async fn nodes_that_do_not_vote_follow_and_hand_over() {
     assert_eq!((status.voters.len(), status.applied), (0, None), "it takes no part in the group");
     let owned = nodes.owned(outside);
     assert!(!owned.is_empty());
-    nodes.tell(outside, |facts| facts.draining = true).await;
+    nodes.update_facts(outside, |facts| facts.draining = true).await;
     let supervisor = nodes.node(outside).supervisor.as_ref().unwrap();
-    let drained = soon("drained", supervisor.drain(Duration::from_secs(30))).await;
+    let drained = with_timeout("drained", supervisor.drain(Duration::from_secs(30))).await;
     assert_eq!((drained.handed_over, drained.closed), (owned, true));
     nodes.until("every shard is served", Nodes::all_served).await;
     assert_eq!(nodes.voters().len(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_voter_that_comes_back_without_its_disk_is_another() {
+async fn a_voter_with_a_new_disk_is_a_new_member() {
     let mut nodes = Nodes::new(6);
     nodes.rules.expected_nodes = 3;
     nodes.rules.disk_grace = Duration::from_secs(1);
@@ -140,7 +140,7 @@ async fn a_voter_that_comes_back_without_its_disk_is_another() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_newcomer_is_given_its_share_when_that_is_asked_for() {
+async fn a_new_node_gets_its_share_from_a_requested_rebalance() {
     let mut nodes = Nodes::settled(1, 6).await;
     for shard in nodes.owned(0) {
         nodes.node(0).host.write(shard);
@@ -215,7 +215,7 @@ async fn the_last_node_uploads_and_keeps_what_it_owns() {
         nodes.node(0).host.write(shard);
     }
     let supervisor = nodes.node(0).supervisor.as_ref().unwrap();
-    let drained = soon("drained", supervisor.drain(Duration::from_secs(30))).await;
+    let drained = with_timeout("drained", supervisor.drain(Duration::from_secs(30))).await;
     assert_eq!((drained.handed_over.len(), drained.left.len(), drained.closed), (0, 3, true));
     let uploaded = |event: &&(_, Event)| matches!(event.1, Event::Released(_, true));
     assert_eq!(nodes.cold.events().iter().filter(uploaded).count(), 3);
@@ -226,9 +226,9 @@ async fn a_node_that_left_comes_back() {
     let mut nodes = Nodes::settled(3, 6).await;
     let leader = nodes.leader().unwrap();
     let leaving = (1..3).find(|number| *number != leader).unwrap();
-    nodes.tell(leaving, |facts| facts.draining = true).await;
+    nodes.update_facts(leaving, |facts| facts.draining = true).await;
     let supervisor = nodes.node(leaving).supervisor.as_ref().unwrap();
-    let drained = soon("drained", supervisor.drain(Duration::from_secs(30))).await;
+    let drained = with_timeout("drained", supervisor.drain(Duration::from_secs(30))).await;
     assert_eq!((&drained.left, drained.closed), (&vec![], true), "{:#?}", supervisor.status());
     assert!(nodes.map().members()[&name(leaving)].leaving);
     nodes.node(leaving).membership.leave().await;

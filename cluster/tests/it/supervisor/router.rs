@@ -13,12 +13,12 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::fakes::{CLUSTER, Fake, name, peer};
-use super::host::{Cold, Host};
+use super::host::{FakeColdStorage, Host};
 
 const DEADLINE: Duration = Duration::from_secs(20);
 
 fn router(fake: &Arc<Fake>) -> Arc<Router> {
-    fake.parts(Arc::new(Host::new(name(0), &Arc::new(Cold::default())))).router
+    fake.parts(Arc::new(Host::new(name(0), &Arc::new(FakeColdStorage::default())))).router
 }
 
 #[test]
@@ -119,16 +119,16 @@ fn only_newer_maps_of_this_cluster_are_taken() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn newer_maps_are_pulled_from_who_has_the_newest() {
+async fn maps_are_pulled_from_the_node_with_the_newest() {
     let fake = Fake::new(4, 2);
     let router = router(&fake);
     for (number, version) in [(1, 2), (2, 9), (3, 5)] {
         fake.see(number, |peer| peer.map_version = version);
     }
-    assert_eq!(router.newest_heard_of(), 9);
+    assert_eq!(router.newest_gossiped_version(), 9);
     // A dead node cannot be asked for its map.
     fake.see(4, |peer| (peer.map_version, peer.liveness) = (u64::MAX, Liveness::Dead));
-    assert_eq!(router.newest_heard_of(), 9);
+    assert_eq!(router.newest_gossiped_version(), 9);
     let map = ShardMap::clone(&fake.map.borrow());
     let version = map.version();
     fake.remote.lock().unwrap().insert(name(3), map);
@@ -149,7 +149,7 @@ async fn a_node_outside_the_group_follows_the_gossip() {
     let map = ShardMap::clone(&elsewhere.map.borrow());
     // The node's own log is empty.
     fake.map.send_replace(Arc::new(ShardMap::new(CLUSTER, 2)));
-    let host = Arc::new(Host::new(name(0), &Arc::new(Cold::default())));
+    let host = Arc::new(Host::new(name(0), &Arc::new(FakeColdStorage::default())));
     let parts = fake.parts(host.clone());
     let router = parts.router.clone();
     let _supervisor = Supervisor::start(SupervisorConfig::default(), parts);
@@ -191,7 +191,7 @@ async fn proposals_find_the_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn proposals_wait_for_a_leader_and_not_for_ever() {
+async fn proposals_wait_for_a_leader_until_the_deadline() {
     let fake = Fake::that_follows(3, 1);
     *fake.leader.lock().unwrap() = None;
     let proposals = proposals(&fake);

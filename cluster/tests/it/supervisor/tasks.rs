@@ -8,21 +8,21 @@ use std::time::Duration;
 use aeterna_cluster::gossip::Liveness;
 use aeterna_cluster::name::{Epoch, ShardId};
 use aeterna_cluster::shard_map::{Assignment, Command};
-use aeterna_cluster::supervisor::{HeldState, ShardHost, Supervisor, SupervisorConfig};
+use aeterna_cluster::supervisor::{HostedState, ShardHost, Supervisor, SupervisorConfig};
 use tokio::time::{Instant, sleep};
 
 use super::fakes::{Fake, name};
-use super::host::{Cold, Event, Host};
+use super::host::{Event, FakeColdStorage, Host};
 
 struct Node {
     fake: Arc<Fake>,
     host: Arc<Host>,
-    cold: Arc<Cold>,
+    cold: Arc<FakeColdStorage>,
     supervisor: Supervisor,
 }
 
 fn start(fake: Arc<Fake>, host: impl FnOnce(Host) -> Host) -> Node {
-    let cold = Arc::new(Cold::default());
+    let cold = Arc::new(FakeColdStorage::default());
     let host = Arc::new(host(Host::new(name(0), &cold)));
     let config = SupervisorConfig { activations_at_once: 2, ..SupervisorConfig::default() };
     let supervisor = Supervisor::start(config, fake.parts(host.clone()));
@@ -50,7 +50,7 @@ impl Node {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_holds_what_it_owns() {
+async fn a_node_serves_the_shards_it_owns() {
     let fake = Fake::that_follows(2, 4);
     fake.assign(0, 0);
     fake.assign(1, 1);
@@ -97,7 +97,7 @@ async fn few_are_restored_at_once_and_the_smallest_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_fails_is_tried_again_later_and_later() {
+async fn failed_steps_are_retried_with_backoff() {
     let fake = Fake::that_follows(2, 1);
     fake.assign(0, 0);
     let node = start(fake, |host| host);
@@ -157,7 +157,7 @@ async fn a_shard_that_moves_is_uploaded_before_its_owner_changes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_gets_a_shard_copies_it_and_says_so() {
+async fn the_next_owner_copies_a_shard_and_reports_it() {
     for makes_copies in [false, true] {
         let fake = Fake::that_follows(2, 1);
         fake.assign(0, 1);
@@ -206,7 +206,7 @@ async fn replicas_come_and_go_with_the_map() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_shard_is_not_handed_to_the_dead() {
+async fn a_shard_is_not_handed_to_a_dead_node() {
     let fake = Fake::that_follows(3, 1);
     fake.assign(0, 0);
     fake.see(2, |peer| peer.liveness = Liveness::Dead);
@@ -221,7 +221,7 @@ async fn a_shard_is_not_handed_to_the_dead() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_move_that_is_given_up_leaves_the_owner_writing() {
+async fn the_owner_writes_again_after_a_cancelled_move() {
     for serves_on in [false, true] {
         let fake = Fake::that_follows(2, 1);
         fake.assign(0, 0);
@@ -236,7 +236,7 @@ async fn a_move_that_is_given_up_leaves_the_owner_writing() {
         assert_eq!(node.host.held().len(), usize::from(serves_on));
         node.fake.apply(Command::AbortMove { shard, seen });
         node.until("it is served again", |node| node.serves(&[(0, 1)])).await;
-        assert_eq!(node.host.held()[0].state, HeldState::Serving);
+        assert_eq!(node.host.held()[0].state, HostedState::Serving);
     }
 }
 
@@ -263,7 +263,7 @@ async fn a_leader_asks_a_quorum_before_it_decides() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_gives_the_shards_of_the_dead_away() {
+async fn a_leader_reassigns_the_shards_of_dead_nodes() {
     let fake = Fake::new(2, 4);
     let node = start(fake, |host| host);
     let owned = |node: &Node, number: u64| {
@@ -284,7 +284,7 @@ async fn a_leader_gives_the_shards_of_the_dead_away() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_group_grows_beside_the_rest() {
+async fn changes_of_the_group_do_not_block_assignments() {
     let fake = Fake::new(3, 1);
     let node = start(fake, |host| host);
     node.until("a learner is added", |node| !node.fake.changes.lock().unwrap().is_empty()).await;
@@ -308,7 +308,7 @@ async fn a_drain_ends_at_its_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_nobody_takes_is_uploaded() {
+async fn shards_without_a_next_owner_are_uploaded() {
     let fake = Fake::that_follows(2, 2);
     fake.assign(0, 0);
     fake.assign(1, 0);
@@ -327,7 +327,7 @@ async fn what_nobody_takes_is_uploaded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_left_before_its_restart_says_that_it_is_back() {
+async fn a_node_that_left_rejoins_after_a_restart() {
     let fake = Fake::that_follows(2, 1);
     fake.apply(Command::Leave { node: name(0) });
     let node = start(fake, |host| host);
@@ -341,7 +341,7 @@ async fn a_node_that_left_before_its_restart_says_that_it_is_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_whose_map_is_older_than_its_leave_is_still_back_when_it_hears_of_that() {
+async fn a_node_rejoins_when_it_learns_of_its_earlier_departure() {
     let fake = Fake::that_follows(2, 1);
     fake.see(1, |peer| peer.map_version = 99);
     let node = start(fake, |host| host);
@@ -365,7 +365,7 @@ async fn a_leave_that_is_agreed_on_after_the_restart_comes_before_the_return() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_says_that_it_is_back_once_somebody_leads() {
+async fn a_node_rejoins_once_there_is_a_leader() {
     let fake = Fake::that_follows(2, 1);
     let leader = fake.leader.lock().unwrap().take();
     let node = start(fake, |host| host);
@@ -378,7 +378,7 @@ async fn a_node_says_that_it_is_back_once_somebody_leads() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_node_says_before_it_drains_is_heard_before_it_leaves() {
+async fn a_rejoin_is_committed_before_a_later_departure() {
     let fake = Fake::that_follows(2, 1);
     *fake.return_takes.lock().unwrap() = Duration::from_secs(2);
     let node = start(fake, |host| host);

@@ -11,7 +11,7 @@ use aeterna_repo::git::Document;
 use aeterna_repo::{DocumentSink, ManagerError};
 use serde::{Deserialize, Serialize};
 
-use super::{Cursor, Source};
+use super::{Cursor, IssueSource};
 
 /// Missing issues to confirm individually before progress is saved.
 const MAX_CONFIRMED: usize = 1_000;
@@ -19,7 +19,7 @@ const MAX_CONFIRMED: usize = 1_000;
 /// as many minutes as they have pages.
 const FEW_PAGES: u32 = 10;
 /// Seconds between readings while nothing changes.
-pub(super) const WHEN_QUIET: i64 = 3600;
+pub(super) const QUIET_INTERVAL_SECONDS: i64 = 3600;
 
 /// Time and length of the last reading, and the state of an unfinished one.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -63,7 +63,7 @@ impl Keys {
 }
 
 impl Inventory {
-    pub(super) fn is_going_on(&self) -> bool {
+    pub(super) fn is_in_progress(&self) -> bool {
         self.reading.is_some()
     }
 
@@ -88,7 +88,7 @@ pub(super) fn known(
     Ok(known)
 }
 
-impl Source {
+impl IssueSource {
     /// Reads the next page of the list. After the last page, removes issues that the forge no
     /// longer has.
     pub(super) async fn take_inventory(
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_kept_as_runs() {
+    fn keys_are_stored_as_ranges() {
         let mut keys = Keys::default();
         for key in [9, 8, 5, 6, 7, 7, 2, u64::MAX] {
             keys.insert(key);
@@ -166,7 +166,11 @@ mod tests {
         let after = |pages, seconds, at_least| {
             Inventory { at: 1_000, pages, reading: None }.is_due(1_000 + seconds, at_least)
         };
-        assert!(after(10, 0, 0) && !after(10, 0, WHEN_QUIET) && after(10, WHEN_QUIET, WHEN_QUIET));
-        assert!(!after(100, 99 * 60, WHEN_QUIET) && after(100, 100 * 60, 0));
+        assert!(
+            after(10, 0, 0)
+                && !after(10, 0, QUIET_INTERVAL_SECONDS)
+                && after(10, QUIET_INTERVAL_SECONDS, QUIET_INTERVAL_SECONDS)
+        );
+        assert!(!after(100, 99 * 60, QUIET_INTERVAL_SECONDS) && after(100, 100 * 60, 0));
     }
 }

@@ -24,7 +24,7 @@ enum Step {
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Held {
+struct SnapshotData {
     vote: Option<Vote>,
     log: Vec<Entry>,
     purged: Option<LogId>,
@@ -44,7 +44,7 @@ fn entry(index: u64) -> Entry {
     Entry { log_id: log_id(index), payload: EntryPayload::Normal(Request::Change(command)) }
 }
 
-impl Held {
+impl SnapshotData {
     fn next(&self) -> u64 {
         let last = self.log.last().map(|entry| entry.log_id).or(self.purged);
         last.map_or(0, |last| last.index + 1)
@@ -124,7 +124,7 @@ async fn lose_power(steps: &[Step], left: usize, luck: u64) -> Result<(), TestCa
     let disk = Shared::default();
     let mut store = disk.open().unwrap();
     disk.disk().left = Some(left);
-    let (mut before, mut after) = (Held::default(), Held::default());
+    let (mut before, mut after) = (SnapshotData::default(), SnapshotData::default());
     for step in steps {
         let (held, done) = after.step(step, &mut store).await;
         before = after;
@@ -138,7 +138,7 @@ async fn lose_power(steps: &[Step], left: usize, luck: u64) -> Result<(), TestCa
     let mut again = Shared::with(image).open().map_err(|error| {
         TestCaseError::fail(format!("the store cannot be opened again: {error}"))
     })?;
-    let found = Held::of(&mut again).await;
+    let found = SnapshotData::of(&mut again).await;
     prop_assert!(
         found == before || found == after,
         "acknowledged: {before:?}\nbeing written: {after:?}\nfound: {found:?}"
@@ -150,7 +150,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_was_acknowledged_survives_a_loss_of_power(
+    fn acknowledged_writes_survive_a_loss_of_power(
         steps in prop::collection::vec(steps(), 1..25),
         left in 0usize..200,
         luck: u64,

@@ -107,7 +107,7 @@ impl Shared {
 
     pub fn open(&self) -> Result<Store, redb::Error> {
         let disk = self.clone();
-        Store::opened_by(move || Ok(redb::Builder::new().create_with_backend(disk.clone())?))
+        Store::with_opener(move || Ok(redb::Builder::new().create_with_backend(disk.clone())?))
     }
 }
 

@@ -47,7 +47,7 @@ fn has(map: &ShardMap, number: u32) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_whose_disk_fails_says_so_and_acknowledges_nothing_more() {
+async fn a_node_reports_a_failed_disk_and_stops_acknowledging() {
     let disk = Shared::default();
     let node = start(&disk).await;
     node.initialize().await.unwrap();

@@ -10,7 +10,7 @@ mod suite;
 use super::{FILE, Store};
 
 #[test]
-fn a_file_that_was_left_half_made_is_made_anew() {
+fn an_incomplete_file_is_recreated() {
     let folder = tempfile::tempdir().unwrap();
     let partial = folder.path().join(FILE).with_extension("partial");
     std::fs::write(&partial, b"redb, but not all of it").unwrap();

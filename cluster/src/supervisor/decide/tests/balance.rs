@@ -2,7 +2,7 @@
 
 use super::*;
 
-impl World {
+impl TestCluster {
     /// Returns a settled world with automatic balancing.
     fn balancing(nodes: u64, shards: u32, copies: usize) -> Self {
         let mut world = Self::new(nodes, shards);
@@ -41,10 +41,10 @@ impl World {
 
     /// Records balance as the leader's task does after a check that found nothing to move.
     fn note_balance(&mut self) {
-        let actions = self.look();
+        let actions = self.tick();
         let Self { map, peers, raft, memory, rules, now, .. } = self;
         let situation = Situation { map, peers, raft, memory, rules, now: *now };
-        if actions.is_empty() && super::super::looks_for_balance(&situation) {
+        if actions.is_empty() && super::super::checks_balance(&situation) {
             memory.set_balanced(*now);
         }
     }
@@ -68,7 +68,7 @@ impl World {
 
 #[test]
 fn a_new_node_gets_its_share_when_it_has_run_for_a_while() {
-    let mut world = World::balancing(5, 60, 1);
+    let mut world = TestCluster::balancing(5, 60, 1);
     world.hear(5);
     assert_eq!(world.pass_by(secs(29)), 0);
     // No other node has over a quarter more than its share, but the new one has too little.
@@ -80,7 +80,7 @@ fn a_new_node_gets_its_share_when_it_has_run_for_a_while() {
 #[test]
 fn all_nodes_have_their_share_after_a_rolling_restart() {
     for copies in [1, 2] {
-        let mut world = World::balancing(3, 16, copies);
+        let mut world = TestCluster::balancing(3, 16, copies);
         for number in [2, 1, 0] {
             world.restart(number);
         }
@@ -95,7 +95,7 @@ fn all_nodes_have_their_share_after_a_rolling_restart() {
 
 #[test]
 fn a_node_that_restarts_again_and_again_gets_nothing() {
-    let mut world = World::balancing(3, 12, 1);
+    let mut world = TestCluster::balancing(3, 12, 1);
     for _ in 0..3 {
         world.restart(2);
         world.pass_by(secs(20));
@@ -112,7 +112,7 @@ fn a_node_that_restarts_again_and_again_gets_nothing() {
 
 #[test]
 fn a_copy_and_its_owner_change_places() {
-    let mut world = World::balancing(4, 12, 2);
+    let mut world = TestCluster::balancing(4, 12, 2);
     let before = world.map.clone();
     for (number, shard) in (0..).map(ShardId).zip(before.shards()) {
         // Make node 0 the owner of each shard that it has a copy of.
@@ -137,8 +137,8 @@ fn a_copy_and_its_owner_change_places() {
 }
 
 #[test]
-fn nothing_moves_where_that_is_not_wanted_or_something_is_not_served() {
-    let mut world = World::balancing(2, 12, 1);
+fn no_balancing_if_disabled_or_a_shard_is_not_served() {
+    let mut world = TestCluster::balancing(2, 12, 1);
     world.hear(2);
     world.rules.rebalance = false;
     assert_eq!(world.pass_by(secs(200)), 0);

@@ -12,7 +12,7 @@ use crate::consensus::{RaftId, RaftNode};
 use crate::gossip::Liveness;
 use crate::name::{Epoch, NodeName, ShardId};
 use crate::shard_map::{Assignment, Command, ShardMap};
-use crate::supervisor::memory::Memory;
+use crate::supervisor::observations::Observations;
 use crate::supervisor::rules::Rules;
 use crate::supervisor::view::{PeerView, PeersView, RaftView};
 
@@ -51,17 +51,17 @@ fn peer(number: u64) -> PeerView {
 }
 
 /// A simulated cluster with its own clock that carries out every decision.
-struct World {
+struct TestCluster {
     map: ShardMap,
     peers: PeersView,
     raft: RaftView,
-    memory: Memory,
+    memory: Observations,
     rules: Rules,
     now: Duration,
     silent: Vec<NodeName>,
 }
 
-impl World {
+impl TestCluster {
     /// Returns a cluster in which node 0 leads and is the only voter, and no node is a member yet.
     fn new(nodes: u64, shards: u32) -> Self {
         let voters = BTreeMap::from([(RaftId(100), member(0))]);
@@ -77,7 +77,7 @@ impl World {
             map: ShardMap::new(uuid::Uuid::from_u128(1), shards),
             peers: (0..nodes).map(|number| (name(number), peer(number))).collect(),
             raft,
-            memory: Memory::default(),
+            memory: Observations::default(),
             rules: Rules::default(),
             now: Duration::from_secs(1_000),
             silent: Vec::new(),
@@ -88,12 +88,12 @@ impl World {
     fn settled(nodes: u64, shards: u32) -> Self {
         let mut world = Self::new(nodes, shards);
         world.run(Duration::from_secs(20));
-        assert_eq!(world.look(), []);
+        assert_eq!(world.tick(), []);
         assert!(world.map.shards().iter().all(|shard| shard.owner.is_some()));
         world
     }
 
-    fn look(&mut self) -> Vec<Action> {
+    fn tick(&mut self) -> Vec<Action> {
         for name in &self.silent {
             let peer = self.peers.get_mut(name);
             let silent = peer.filter(|peer| peer.heartbeat_age > self.rules.heartbeat_timeout);
@@ -121,7 +121,7 @@ impl World {
         let end = self.now + time;
         while self.now < end {
             self.pass(TICK);
-            for action in self.look() {
+            for action in self.tick() {
                 self.carry_out(&action);
                 done.push(action);
             }
@@ -193,8 +193,8 @@ fn secs(seconds: u64) -> Duration {
 }
 
 #[test]
-fn a_young_cluster_waits_for_its_nodes() {
-    let mut world = World::new(1, 8);
+fn a_new_cluster_waits_for_its_nodes() {
+    let mut world = TestCluster::new(1, 8);
     world.rules.expected_nodes = 3;
     let first = world.run(secs(10));
     let joined = Command::Join { node: name(0), zone: None, capacity: 100 };
@@ -215,8 +215,8 @@ fn a_young_cluster_waits_for_its_nodes() {
 }
 
 #[test]
-fn those_who_do_not_come_are_not_waited_for_for_ever() {
-    let mut world = World::new(2, 4);
+fn the_wait_for_expected_nodes_times_out() {
+    let mut world = TestCluster::new(2, 4);
     world.rules.expected_nodes = 3;
     world.run(secs(59));
     assert!(world.map.shards().iter().all(|shard| shard.owner.is_none()));
@@ -225,8 +225,8 @@ fn those_who_do_not_come_are_not_waited_for_for_ever() {
 }
 
 #[test]
-fn newcomers_join_and_take_nothing() {
-    let mut world = World::settled(1, 4);
+fn new_nodes_join_without_taking_shards() {
+    let mut world = TestCluster::settled(1, 4);
     assert_eq!(world.owned(0).len(), 4);
     world.hear(1);
     world.peers.get_mut(&name(1)).unwrap().zone = Some("b".to_owned());
@@ -245,8 +245,8 @@ fn newcomers_join_and_take_nothing() {
 }
 
 #[test]
-fn the_dead_lose_their_shards_after_their_timeout() {
-    let mut world = World::settled(3, 9);
+fn dead_nodes_lose_their_shards_after_the_timeout() {
+    let mut world = TestCluster::settled(3, 9);
     let lost = world.owned(1);
     assert!(lost.len() >= 2);
     world.silence(1);
@@ -267,8 +267,8 @@ fn the_dead_lose_their_shards_after_their_timeout() {
 }
 
 #[test]
-fn one_that_gossip_has_forgotten_is_dead_too() {
-    let mut world = World::settled(3, 9);
+fn a_node_missing_from_gossip_is_dead() {
+    let mut world = TestCluster::settled(3, 9);
     world.peers.remove(&name(2));
     assert_eq!(world.run(secs(10)), []);
     world.run(2 * TICK);
@@ -276,8 +276,8 @@ fn one_that_gossip_has_forgotten_is_dead_too() {
 }
 
 #[test]
-fn one_that_said_goodbye_is_not_waited_for() {
-    let mut world = World::settled(3, 9);
+fn a_departed_node_loses_its_shards_at_once() {
+    let mut world = TestCluster::settled(3, 9);
     world.peers.get_mut(&name(2)).unwrap().liveness = Liveness::Left;
     world.run(2 * TICK);
     assert!(world.owned(2).is_empty());
@@ -290,8 +290,8 @@ fn one_that_said_goodbye_is_not_waited_for() {
 }
 
 #[test]
-fn one_that_was_only_heard_of_is_neither_dead_nor_alive() {
-    let mut world = World::settled(2, 4);
+fn a_node_without_an_observed_heartbeat_is_neither_dead_nor_alive() {
+    let mut world = TestCluster::settled(2, 4);
     world.hear(2);
     world.peers.get_mut(&name(2)).unwrap().liveness = Liveness::HeardOf;
     world.silence(1);
@@ -302,13 +302,13 @@ fn one_that_was_only_heard_of_is_neither_dead_nor_alive() {
 }
 
 #[test]
-fn a_leader_that_was_paused_knows_nothing_of_the_others() {
-    let mut world = World::settled(3, 9);
+fn a_paused_leader_treats_no_node_as_dead() {
+    let mut world = TestCluster::settled(3, 9);
     world.silence(1);
     world.silence(2);
     // After a minute of SIGSTOP, all others seem to have been silent for as long.
     world.pass(secs(60));
-    assert_eq!(world.look(), []);
+    assert_eq!(world.tick(), []);
     world.hear(1);
     assert_eq!(world.run(secs(10)), []);
     // A node that stays silent for a whole timeout is dead.
@@ -317,8 +317,8 @@ fn a_leader_that_was_paused_knows_nothing_of_the_others() {
 }
 
 #[test]
-fn who_does_not_lead_does_nothing() {
-    let mut world = World::settled(3, 9);
+fn only_the_leader_decides() {
+    let mut world = TestCluster::settled(3, 9);
     world.raft.leads = false;
     world.silence(1);
     world.hear(7);
@@ -326,8 +326,8 @@ fn who_does_not_lead_does_nothing() {
 }
 
 #[test]
-fn one_that_flaps_makes_others_copy_once() {
-    let mut world = World::settled(3, 9);
+fn a_flapping_node_causes_only_one_copy() {
+    let mut world = TestCluster::settled(3, 9);
     let mut assigned = 0;
     for _ in 0..4 {
         world.silence(1);
@@ -350,8 +350,8 @@ fn one_that_flaps_makes_others_copy_once() {
 }
 
 #[test]
-fn one_that_has_just_returned_is_better_than_nobody() {
-    let mut world = World::settled(2, 4);
+fn a_returned_node_gets_shards_if_no_other_can() {
+    let mut world = TestCluster::settled(2, 4);
     world.silence(1);
     world.run(secs(12));
     world.hear(1);
@@ -362,8 +362,8 @@ fn one_that_has_just_returned_is_better_than_nobody() {
 }
 
 #[test]
-fn full_nodes_keep_what_they_have() {
-    let mut world = World::settled(3, 9);
+fn full_nodes_keep_their_shards() {
+    let mut world = TestCluster::settled(3, 9);
     let before = world.owned(0);
     world.peers.get_mut(&name(0)).unwrap().full = true;
     world.silence(1);
@@ -374,7 +374,7 @@ fn full_nodes_keep_what_they_have() {
 
 #[test]
 fn shards_of_a_node_that_leaves_are_moved_and_not_taken() {
-    let mut world = World::settled(3, 9);
+    let mut world = TestCluster::settled(3, 9);
     let owned = world.owned(1);
     world.map.apply(Command::Leave { node: name(1) });
     world.rules.moves_at_once = 2;
@@ -406,7 +406,7 @@ fn shards_of_a_node_that_leaves_are_moved_and_not_taken() {
 
 #[test]
 fn pinned_shards_move_to_their_place() {
-    let mut world = World::settled(2, 4);
+    let mut world = TestCluster::settled(2, 4);
     let shard = world.owned(0)[0];
     world.map.apply(Command::Pin { shard, node: Some(name(1)) });
     let begin = Command::BeginMove { shard, seen: Epoch(1), to: name(1) };
@@ -414,8 +414,8 @@ fn pinned_shards_move_to_their_place() {
 }
 
 #[test]
-fn those_who_left_are_forgotten() {
-    let mut world = World::settled(3, 0);
+fn departed_members_are_removed() {
+    let mut world = TestCluster::settled(3, 0);
     world.map.apply(Command::Leave { node: name(2) });
     world.peers.remove(&name(2));
     world.run(secs(900));
@@ -429,24 +429,24 @@ fn those_who_left_are_forgotten() {
 }
 
 #[test]
-fn a_shard_weighs_what_its_owner_says() {
-    let mut world = World::settled(3, 2);
+fn the_owner_reports_the_size_of_a_shard() {
+    let mut world = TestCluster::settled(3, 2);
     let owner = world.map.shard(ShardId(0)).unwrap().owner.clone().unwrap();
     // Former owners sort both before and after the owner.
     for (name, peer) in &mut world.peers {
         let bytes = if *name == owner { 100 } else { 7 };
         peer.shard_bytes = [(ShardId(0), bytes)].into();
     }
-    world.look();
+    world.tick();
     assert_eq!(world.memory.bytes(ShardId(0)), 100);
     assert_eq!(world.memory.bytes(ShardId(1)), 0);
     world.peers.remove(&owner);
-    world.look();
+    world.tick();
     assert_eq!(world.memory.bytes(ShardId(0)), 100, "a dead owner's word is forgotten");
 
     let owner = world.map.shard(ShardId(1)).unwrap().owner.clone().unwrap();
     let (_, other) = world.peers.iter_mut().find(|(name, _)| **name != owner).unwrap();
     other.shard_bytes.insert(ShardId(1), 9);
-    world.look();
+    world.tick();
     assert_eq!(world.memory.bytes(ShardId(1)), 9, "the word of a former owner is better than none");
 }

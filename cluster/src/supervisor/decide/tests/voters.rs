@@ -9,7 +9,7 @@ fn votes(add: &[u64], remove: &[u64]) -> Action {
 
 #[test]
 fn voters_grow_from_one_to_three_to_five() {
-    let mut world = World::settled(1, 4);
+    let mut world = TestCluster::settled(1, 4);
     assert_eq!(world.voters(), [100]);
     world.hear(1);
     world.run(secs(60));
@@ -38,16 +38,16 @@ fn voters_grow_from_one_to_three_to_five() {
 
 #[test]
 fn one_change_of_the_voters_at_a_time() {
-    let mut world = World::new(7, 4);
+    let mut world = TestCluster::new(7, 4);
     world.run(TICK);
-    let actions = world.look();
+    let actions = world.tick();
     let changes = actions.iter().filter(|action| !matches!(action, Action::Propose(_)));
     assert_eq!(changes.count(), 1);
 }
 
 #[test]
 fn voters_stand_in_different_zones() {
-    let mut world = World::new(6, 4);
+    let mut world = TestCluster::new(6, 4);
     for (number, zone) in ["a", "a", "a", "b", "b", "c"].into_iter().enumerate() {
         world.peers.get_mut(&name(number as u64)).unwrap().zone = Some(zone.to_owned());
     }
@@ -57,7 +57,7 @@ fn voters_stand_in_different_zones() {
 
 #[test]
 fn a_dead_voter_is_replaced_late_and_its_replacement_comes_first() {
-    let mut world = World::settled(4, 8);
+    let mut world = TestCluster::settled(4, 8);
     assert_eq!(world.voters(), [100, 101, 102]);
     world.silence(1);
     // A restarted pod or machine may come back within this time.
@@ -75,7 +75,7 @@ fn a_dead_voter_is_replaced_late_and_its_replacement_comes_first() {
 
 #[test]
 fn two_lost_voters_with_one_replacement_leave_no_even_number() {
-    let mut world = World::settled(8, 8);
+    let mut world = TestCluster::settled(8, 8);
     let voters = world.voters();
     assert_eq!(voters.len(), 5);
     let lost: Vec<u64> = voters.iter().copied().filter(|id| *id != 100).take(2).collect();
@@ -93,16 +93,16 @@ fn two_lost_voters_with_one_replacement_leave_no_even_number() {
 
 #[test]
 fn a_dead_voter_without_replacement_stays() {
-    let mut world = World::settled(3, 8);
+    let mut world = TestCluster::settled(3, 8);
     world.silence(1);
     world.run(secs(3_000));
     assert_eq!(world.voters(), [100, 101, 102]);
 }
 
 #[test]
-fn who_returns_without_its_disk_votes_soon_where_nobody_else_can() {
+fn a_node_with_a_new_disk_votes_soon_if_no_other_can() {
     for (nodes, next) in [(3, 201), (4, 103)] {
-        let mut world = World::settled(nodes, 8);
+        let mut world = TestCluster::settled(nodes, 8);
         world.silence(1);
         world.run(secs(60));
         world.hear(1);
@@ -115,7 +115,7 @@ fn who_returns_without_its_disk_votes_soon_where_nobody_else_can() {
 
 #[test]
 fn a_voter_whose_disk_is_lost_is_replaced_soon() {
-    let mut world = World::settled(3, 8);
+    let mut world = TestCluster::settled(3, 8);
     world.peers.get_mut(&name(1)).unwrap().raft_id = Some(RaftId(201));
     assert_eq!(world.run(secs(4)), []);
     let actions = world.run(secs(3));
@@ -127,7 +127,7 @@ fn a_voter_whose_disk_is_lost_is_replaced_soon() {
 
 #[test]
 fn voters_shrink_with_the_cluster() {
-    let mut world = World::settled(7, 0);
+    let mut world = TestCluster::settled(7, 0);
     assert_eq!(world.voters().len(), 5);
     let gone: Vec<u64> = world.voters().into_iter().filter(|id| *id != 100).take(2).collect();
     for id in &gone {
@@ -152,7 +152,7 @@ fn voters_shrink_with_the_cluster() {
 
 #[test]
 fn live_voters_shrink_in_one_change() {
-    let mut world = World::settled(7, 0);
+    let mut world = TestCluster::settled(7, 0);
     let others: Vec<u64> =
         (1..7).filter(|number| !world.voters().contains(&(100 + number))).collect();
     for number in &others {
@@ -166,8 +166,8 @@ fn live_voters_shrink_in_one_change() {
 }
 
 #[test]
-fn of_too_many_voters_the_silent_go_first() {
-    let mut world = World::settled(7, 0);
+fn silent_voters_are_removed_first() {
+    let mut world = TestCluster::settled(7, 0);
     let voters = world.voters();
     let silent = voters.iter().copied().find(|id| *id != 100).unwrap();
     world.silence(silent - 100);
@@ -184,7 +184,7 @@ fn of_too_many_voters_the_silent_go_first() {
 
 #[test]
 fn a_change_that_was_not_finished_comes_first() {
-    let mut world = World::settled(3, 0);
+    let mut world = TestCluster::settled(3, 0);
     world.raft.changing = true;
     world.peers.get_mut(&name(1)).unwrap().grpc = "127.0.0.1:9".to_owned();
     let member = RaftNode { name: name(1), address: "127.0.0.1:9".to_owned() };
@@ -193,8 +193,8 @@ fn a_change_that_was_not_finished_comes_first() {
 }
 
 #[test]
-fn learners_that_die_are_let_go() {
-    let mut world = World::settled(2, 0);
+fn dead_learners_are_removed() {
+    let mut world = TestCluster::settled(2, 0);
     world.hear(2);
     world.run(TICK);
     world.carry_out(&Action::AddLearner { id: RaftId(109), member: member(9) });
@@ -203,7 +203,7 @@ fn learners_that_die_are_let_go() {
     assert_eq!(world.raft.learners.len(), 0);
 }
 
-fn stop(world: &mut World, number: u64) {
+fn stop(world: &mut TestCluster, number: u64) {
     world.peers.get_mut(&name(number)).unwrap().draining = true;
     world.map.apply(Command::Leave { node: name(number) });
 }
@@ -229,7 +229,7 @@ fn voters_that_stop_together_hand_over_their_votes_where_too_few_stay() {
         // No node stays, so all return with their votes.
         (3, &[0, 1, 2], &[100, 101, 102]),
     ] {
-        let mut world = World::settled(nodes, 8);
+        let mut world = TestCluster::settled(nodes, 8);
         stopping.iter().for_each(|number| stop(&mut world, *number));
         let actions = world.run(secs(8));
         assert_eq!(world.voters(), voters, "{stopping:?} of {nodes}: {actions:?}");
@@ -239,12 +239,12 @@ fn voters_that_stop_together_hand_over_their_votes_where_too_few_stay() {
 
 #[test]
 fn voters_that_stop_do_not_wait_long_for_successors_that_get_no_log() {
-    let mut world = World::settled(5, 8);
+    let mut world = TestCluster::settled(5, 8);
     [1, 2].into_iter().for_each(|number| stop(&mut world, number));
     let mut decided = Vec::new();
     for _ in 0..30 {
         world.pass(TICK);
-        decided = world.look();
+        decided = world.tick();
         // The log does not reach the learners, so none of them can be promoted.
         for action in decided.iter().filter(|action| matches!(action, Action::AddLearner { .. })) {
             world.carry_out(action);
@@ -255,7 +255,7 @@ fn voters_that_stop_do_not_wait_long_for_successors_that_get_no_log() {
 
 #[test]
 fn a_voter_that_stopped_in_order_is_replaced_after_a_minute() {
-    let mut world = World::settled(4, 8);
+    let mut world = TestCluster::settled(4, 8);
     stop(&mut world, 1);
     world.run(secs(5));
     world.peers.get_mut(&name(1)).unwrap().liveness = Liveness::Left;
@@ -264,8 +264,8 @@ fn a_voter_that_stopped_in_order_is_replaced_after_a_minute() {
 }
 
 #[test]
-fn a_drained_node_that_runs_on_gives_its_vote_to_another() {
-    let mut world = World::settled(4, 8);
+fn a_drained_node_that_keeps_running_loses_its_vote() {
+    let mut world = TestCluster::settled(4, 8);
     world.map.apply(Command::Leave { node: name(1) });
     // A node that is back from a restart seems to leave until it has announced its return.
     assert_eq!(changes(&world.run(secs(25))), [] as [&Action; 0]);

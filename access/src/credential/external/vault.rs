@@ -52,14 +52,14 @@ pub enum VaultLogin {
 #[derive(Debug)]
 pub(super) struct Vault {
     settings: VaultSettings,
-    session: Mutex<Option<Session>>,
+    session: Mutex<Option<VaultSession>>,
 }
 
 /// A client that has signed in.
 #[derive(Clone)]
-struct Session(Arc<VaultClient>);
+struct VaultSession(Arc<VaultClient>);
 
-impl std::fmt::Debug for Session {
+impl std::fmt::Debug for VaultSession {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("Session")
     }
@@ -89,14 +89,14 @@ impl Vault {
     }
 
     /// Returns a client that has signed in, and signs in again if the current one is `refused`.
-    async fn session(&self, refused: Option<&Session>) -> Result<Session, String> {
+    async fn session(&self, refused: Option<&VaultSession>) -> Result<VaultSession, String> {
         let mut session = self.session.lock().await;
         let is_refused =
-            |known: &Session| refused.is_some_and(|refused| Arc::ptr_eq(&known.0, &refused.0));
+            |known: &VaultSession| refused.is_some_and(|refused| Arc::ptr_eq(&known.0, &refused.0));
         if let Some(known) = session.as_ref().filter(|known| !is_refused(known)) {
             return Ok(known.clone());
         }
-        let signed_in = Session(Arc::new(self.sign_in().await?));
+        let signed_in = VaultSession(Arc::new(self.sign_in().await?));
         *session = Some(signed_in.clone());
         Ok(signed_in)
     }
@@ -161,10 +161,10 @@ impl Vault {
     }
 }
 
-async fn read_at(client: &Session, path: &str) -> Result<Map<String, Value>, ClientError> {
+async fn read_at(client: &VaultSession, path: &str) -> Result<Map<String, Value>, ClientError> {
     let client = &*client.0;
     let (first, rest) = path.split_once('/').unwrap_or((path, ""));
-    let found = match vaultrs::api::exec_with_result(client, MountOf(path.to_owned())).await {
+    let found = match vaultrs::api::exec_with_result(client, MountRequest(path.to_owned())).await {
         // Some servers do not reveal mounts, or not to every token. Most mounts have one path segment.
         Err(ClientError::APIError { .. }) => None,
         found => Some(found?),
@@ -183,7 +183,7 @@ async fn read_at(client: &Session, path: &str) -> Result<Map<String, Value>, Cli
 
 /// Request for the mount that contains a path, as the command lines of Vault and OpenBao send it.
 #[derive(Debug)]
-struct MountOf(String);
+struct MountRequest(String);
 
 #[derive(Debug, Deserialize)]
 struct Mount {
@@ -197,7 +197,7 @@ struct MountOptions {
     version: Option<String>,
 }
 
-impl Endpoint for MountOf {
+impl Endpoint for MountRequest {
     type Response = Mount;
     const REQUEST_BODY_TYPE: RequestType = RequestType::JSON;
     const RESPONSE_BODY_TYPE: ResponseType = ResponseType::JSON;

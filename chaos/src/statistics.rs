@@ -60,7 +60,7 @@ pub(crate) fn recoveries(entries: &[Entry]) -> Vec<Recovery> {
         .collect();
     let ends = faults.iter().skip(1).map(|fault| fault.span.begun).chain([Micros::MAX]);
     let searches: Vec<&Operation> = operations(entries)
-        .filter(|operation| operation.client != JUDGE && operation.call.word() == "search")
+        .filter(|operation| operation.client != JUDGE && operation.call.kind_name() == "search")
         .collect();
     faults.iter().zip(ends).map(|(fault, end)| recovery(fault, end, &searches)).collect()
 }
@@ -96,7 +96,7 @@ fn operations(entries: &[Entry]) -> impl Iterator<Item = &Operation> {
 pub(crate) fn counts(entries: &[Entry]) -> BTreeMap<&'static str, Counts> {
     let mut counts: BTreeMap<&'static str, Counts> = BTreeMap::new();
     for operation in operations(entries).filter(|operation| operation.client != JUDGE) {
-        let counts = counts.entry(operation.call.word()).or_default();
+        let counts = counts.entry(operation.call.kind_name()).or_default();
         counts.all += 1;
         let (Counts { done, incomplete, refused, failed, .. }, answer) =
             (counts, &operation.answer);
@@ -120,7 +120,7 @@ pub(crate) fn refusals(entries: &[Entry]) -> BTreeMap<(&'static str, String), us
             Answer::Failed(error) => format!("no answer: {error}"),
             _ => continue,
         };
-        *refusals.entry((operation.call.word(), why)).or_default() += 1;
+        *refusals.entry((operation.call.kind_name(), why)).or_default() += 1;
     }
     refusals
 }
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn percentiles_are_of_the_numbers_that_there_are() {
+    fn percentiles_are_taken_from_the_samples() {
         let hundred = (0..=100).map(f64::from).collect();
         assert_eq!(Distribution::of(hundred), Distribution { p50: 50.0, p95: 95.0, max: 100.0 });
         assert_eq!(Distribution::of(vec![2.0]), Distribution { p50: 2.0, p95: 2.0, max: 2.0 });

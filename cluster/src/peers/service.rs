@@ -16,14 +16,14 @@ use crate::supervisor::proposals::Proposals;
 use crate::supervisor::{ConsensusApi, ProposeFailure};
 
 #[derive(Clone)]
-pub struct Answers {
+pub struct ControlService {
     pub consensus: Arc<Consensus>,
     pub router: Arc<Router>,
     /// Knows the last leader, for redirects.
     pub proposals: Arc<Proposals>,
 }
 
-impl Answers {
+impl ControlService {
     /// Handles a message of the Raft group.
     pub async fn raft(&self, request: RaftRequest) -> Result<RaftResponse, Status> {
         let RaftRequest { kind, target, payload } = request;

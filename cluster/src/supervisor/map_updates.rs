@@ -14,8 +14,8 @@ use crate::router::{NoNewerMap, Router};
 const REFRESH_DEADLINE: Duration = Duration::from_secs(5);
 
 /// How long this node's map may be older than that of others before a warning is logged.
-const BEHIND_PATIENCE: Duration = Duration::from_secs(10);
-const BEHIND_TOLD_EVERY: Duration = Duration::from_secs(60);
+const BEHIND_GRACE: Duration = Duration::from_secs(10);
+const BEHIND_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A gap this long between two checks means that the process was paused or is overloaded.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -65,23 +65,23 @@ async fn follow_gossip(
             match pull(router).await {
                 Ok(()) => tell_at = None,
                 Err(error) => {
-                    let at = *tell_at.get_or_insert_with(|| Instant::now() + BEHIND_PATIENCE);
+                    let at = *tell_at.get_or_insert_with(|| Instant::now() + BEHIND_GRACE);
                     if Instant::now() >= at {
                         tracing::warn!(%error, "the shard map is older than that of other nodes");
-                        tell_at = Some(Instant::now() + BEHIND_TOLD_EVERY);
+                        tell_at = Some(Instant::now() + BEHIND_LOG_INTERVAL);
                     }
                 }
             }
             seen = Some(view);
         }
         // After a pause, gossip still shows the state before it, so nodes are asked for a newer map.
-        if router.unattended_for() > PAUSE {
+        if router.time_since_map_check() > PAUSE {
             let newer = router.map().version() + 1;
             if let Err(error) = router.refresh(newer, REFRESH_DEADLINE).await {
                 tracing::debug!(%error, "no newer shard map after a pause");
             }
         }
-        router.attend();
+        router.note_map_checked();
     }
 }
 
@@ -93,7 +93,7 @@ fn addresses(view: &PeersView) -> BTreeMap<NodeName, String> {
 
 /// Pulls the newest map that gossip shows. After a failure, the next change of the gossip triggers another attempt.
 async fn pull(router: &Router) -> Result<(), NoNewerMap> {
-    let newest = router.newest_heard_of();
+    let newest = router.newest_gossiped_version();
     if newest > router.map().version() {
         router.refresh(newest, REFRESH_DEADLINE).await?;
     }

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use aeterna_access::Caller;
 use aeterna_access::credential::{LoginSecret, Protocol, Remote};
 use aeterna_forge::{
-    Access, Address, AddressError, Forge, ForgeError, Kind, Listed, Login, Readers, ShownTo,
+    Address, AddressError, ClientOptions, Forge, ForgeError, Kind, ListedRepository, Login,
+    Readers, Visibility,
 };
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{Connected, Connection, Followed, Problem, Restrictions};
@@ -17,16 +18,16 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use uuid::Uuid;
 
-use super::missing::Missing;
+use super::missing::MissingRepositories;
 use super::{Filter, Forges, caller_of, filter_of, texts};
 
 /// Interval at which the catalog is checked for connections that are due.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a node reserves a connection. It extends the reservation after a quarter of this time;
 /// after a crash, another node takes over at its end.
 const LEASE: Duration = Duration::from_secs(300);
 /// Limit of concurrent queries of forges.
-const MAX_LOOKS: usize = 4;
+const MAX_CONCURRENT_SCANS: usize = 4;
 /// First and longest pause after failures.
 pub(super) const RETRIES: (Duration, Duration) =
     (Duration::from_secs(10), Duration::from_secs(3600));
@@ -35,13 +36,13 @@ const READERS_OF_GITHUB: Duration = Duration::from_secs(3600);
 /// Age after which a push has a unique time, including the difference of clocks.
 const SETTLES_IN: time::Duration = time::Duration::seconds(20);
 /// Read permissions with the time of their query, by connection and the forge's repository id.
-pub(super) type KnownReaders = HashMap<(Uuid, String), (Instant, Readers)>;
+pub(super) type ReaderCache = HashMap<(Uuid, String), (Instant, Readers)>;
 
 /// Limit of repositories that are confirmed individually, as the list no longer contains them.
 const MAX_CONFIRMED: usize = 1000;
 
 #[derive(Debug, thiserror::Error)]
-pub enum LookError {
+pub enum ScanError {
     #[error(transparent)]
     Forge(#[from] ForgeError),
     #[error(transparent)]
@@ -55,8 +56,8 @@ pub enum LookError {
     Glob(String),
 }
 
-impl LookError {
-    pub(super) fn is_silence(&self) -> bool {
+impl ScanError {
+    pub(super) fn is_no_response(&self) -> bool {
         matches!(self, Self::Forge(ForgeError::Unreachable { .. }))
     }
 
@@ -86,11 +87,11 @@ impl Forges {
         &self,
         caller: &Caller,
         address: &Address,
-    ) -> Result<Box<dyn Forge>, LookError> {
+    ) -> Result<Box<dyn Forge>, ScanError> {
         Ok(aeterna_forge::open(address, self.access(caller, address).await?)?)
     }
 
-    async fn access(&self, caller: &Caller, address: &Address) -> Result<Access, LookError> {
+    async fn access(&self, caller: &Caller, address: &Address) -> Result<ClientOptions, ScanError> {
         let is_http = address.server.scheme() == "http";
         let path = [address.server.path(), address.owner.as_deref().unwrap_or_default()].concat();
         let remote = Remote {
@@ -105,29 +106,29 @@ impl Forges {
         };
         let login = match found.map_err(ManagerError::from)?.map(|login| login.secret) {
             Some(LoginSecret::Basic { user, password }) => Some(Login { user, password }),
-            Some(LoginSecret::Withheld { reason }) => return Err(LookError::Withheld(reason)),
+            Some(LoginSecret::Withheld { reason }) => return Err(ScanError::Withheld(reason)),
             // SSH keys are of no use for HTTPS.
             Some(LoginSecret::SshKey { .. }) | None => None,
         };
-        Ok(Access { login, public_only: self.public_only, answers: None })
+        Ok(ClientOptions { login, public_only: self.public_only, answers: None })
     }
 
     pub(super) async fn open_connection(
         &self,
         connection: &Connection,
-    ) -> Result<Box<dyn Forge>, LookError> {
+    ) -> Result<Box<dyn Forge>, ScanError> {
         let address = self.address_of(connection)?;
         self.open(&caller_of(&connection.tenant), &address).await
     }
 
     /// Queries connections when they are due. Slow forges do not delay others.
-    pub(super) async fn look_at_all(&self) {
+    pub(super) async fn run_scans(&self) {
         let mut looking = FuturesUnordered::new();
         loop {
-            while looking.len() < MAX_LOOKS {
+            while looking.len() < MAX_CONCURRENT_SCANS {
                 match self.manager.catalog().take_connection(after(LEASE)).await {
                     Ok(Some(connection)) => {
-                        looking.push(async move { self.look_now(&connection).await });
+                        looking.push(async move { self.scan_now(&connection).await });
                     }
                     Ok(None) => break,
                     Err(error) => {
@@ -138,7 +139,7 @@ impl Forges {
             }
             tokio::select! {
                 Some(()) = looking.next(), if !looking.is_empty() => {}
-                goes_on = self.goes_on_after(LOOK_EVERY, &self.asked) => {
+                goes_on = self.wait_unless_stopped(POLL_INTERVAL, &self.asked) => {
                     if !goes_on {
                         return;
                     }
@@ -147,51 +148,51 @@ impl Forges {
         }
     }
 
-    async fn look_now(&self, connection: &Connection) {
+    async fn scan_now(&self, connection: &Connection) {
         let last = i64::try_from(self.readers_last.as_millis()).unwrap_or(i64::MAX);
         if connection.readers_last != Some(last)
             && let Err(error) = self.manager.catalog().set_readers_last(connection.id, last).await
         {
-            tracing::warn!(%error, "cannot keep for how long permissions of a forge count");
+            tracing::warn!(%error, "cannot store how long a forge's permissions stay valid");
         }
-        let outcome = match self.look(connection).await {
-            Ok(()) => self.follow_accounts(connection).await.map_err(LookError::from),
+        let outcome = match self.scan(connection).await {
+            Ok(()) => self.follow_accounts(connection).await.map_err(ScanError::from),
             failed => failed,
         };
         let next = match &outcome {
             Ok(()) => self.interval,
-            Err(LookError::Forge(ForgeError::Limited { wait, .. })) => *wait,
+            Err(ScanError::Forge(ForgeError::Limited { wait, .. })) => *wait,
             Err(_) => RETRIES.0.saturating_mul(1 << connection.attempts.min(16)).min(RETRIES.1),
         };
         let told = outcome.err().map(|error| (error.code(), error.to_string()));
         if let Some((code, error)) = &told {
-            tracing::warn!(url = connection.url, code, error, "cannot look at a forge");
+            tracing::warn!(url = connection.url, code, error, "cannot scan a forge");
         }
         let failure = told.as_ref().map(|(code, error)| (*code, error.as_str()));
         let catalog = self.manager.catalog();
         if let Err(error) = catalog.looked_at_connection(connection.id, failure, after(next)).await
         {
-            tracing::warn!(%error, "cannot keep how a look at a forge ended");
+            tracing::warn!(%error, "cannot store the result of a forge's scan");
         }
     }
 
     /// Queries a forge for all of its repositories, and stores the result.
-    async fn look(&self, connection: &Connection) -> Result<(), LookError> {
+    async fn scan(&self, connection: &Connection) -> Result<(), ScanError> {
         let address = self.address_of(connection)?;
         let access = self.access(&caller_of(&connection.tenant), &address).await?;
-        let access = Access { answers: Some(self.answers.clone()), ..access };
+        let access = ClientOptions { answers: Some(self.answers.clone()), ..access };
         let forge = aeterna_forge::open(&address, access)?;
         let wanted = filter_of(connection);
-        let filter = Filter::new(&wanted).map_err(|glob| LookError::Glob(glob.to_owned()))?;
+        let filter = Filter::new(&wanted).map_err(|glob| ScanError::Glob(glob.to_owned()))?;
         if connection.has_new_members {
             self.forget_readers(connection.id);
         }
         let catalog = self.manager.catalog();
         let restrictions = catalog.restrictions(&connection.tenant).await;
         let restrictions = restrictions.map_err(ManagerError::from)?;
-        let told = Told::new(self, connection, &*forge, (filter, restrictions));
+        let told = Scan::new(self, connection, &*forge, (filter, restrictions));
         let mut known = catalog.connected(connection.id).await.map_err(ManagerError::from)?;
-        let before = Missing::count(&known);
+        let before = MissingRepositories::count(&known);
         let (mut next, mut held_since) = (None, Instant::now());
         loop {
             let page = forge.page(next.as_deref()).await?;
@@ -199,9 +200,9 @@ impl Forges {
             for listed in page.repositories {
                 let word = told.of(listed).await.map_err(|error| told.of_forge(error))?;
                 all.push((known.remove(&word.now.forge_id), word));
-                self.hold(connection, &mut held_since).await?;
+                self.extend_lease(connection, &mut held_since).await?;
             }
-            self.keep(&told, all).await?;
+            self.store_changes(&told, all).await?;
             next = page.next;
             if next.is_none() {
                 break;
@@ -209,22 +210,26 @@ impl Forges {
         }
         // A missing entry does not prove a removal, as lists may be incomplete for a moment. Ask
         // the forge about each missing repository.
-        let mut missing = Missing::new(connection, before);
-        for known in known.into_values().filter(Missing::is_due).take(MAX_CONFIRMED) {
+        let mut missing = MissingRepositories::new(connection, before);
+        for known in known.into_values().filter(MissingRepositories::is_due).take(MAX_CONFIRMED) {
             let id = known.connected.forge_id.clone();
             let confirmed = told.confirm(&address, Some(&known), &id).await;
             match confirmed.map_err(|error| told.of_forge(error))? {
-                Some(word) => self.keep(&told, vec![(Some(known), word)]).await?,
+                Some(word) => self.store_changes(&told, vec![(Some(known), word)]).await?,
                 None => missing.push(known),
             }
-            self.hold(connection, &mut held_since).await?;
+            self.extend_lease(connection, &mut held_since).await?;
         }
-        self.keep(&told, missing.words()).await?;
+        self.store_changes(&told, missing.into_statuses()).await?;
         Ok(())
     }
 
     /// Extends this node's reservation of the connection.
-    async fn hold(&self, connection: &Connection, since: &mut Instant) -> Result<(), ManagerError> {
+    async fn extend_lease(
+        &self,
+        connection: &Connection,
+        since: &mut Instant,
+    ) -> Result<(), ManagerError> {
         if since.elapsed() > LEASE / 4 {
             *since = Instant::now();
             self.manager.catalog().hold_connection(connection.id, after(LEASE)).await?;
@@ -233,34 +238,34 @@ impl Forges {
     }
 
     /// Queries a forge about one repository, after a webhook has reported a change.
-    pub(super) async fn look_at_one(&self, id: Uuid, forge_id: &str) -> Result<(), LookError> {
+    pub(super) async fn scan_repository(&self, id: Uuid, forge_id: &str) -> Result<(), ScanError> {
         let catalog = self.manager.catalog();
         let all = catalog.connections(None).await.map_err(ManagerError::from)?;
         let Some(connection) = all.into_iter().find(|one| one.id == id) else { return Ok(()) };
         let address = self.address_of(&connection)?;
         let forge = self.open_connection(&connection).await?;
         let wanted = filter_of(&connection);
-        let filter = Filter::new(&wanted).map_err(|glob| LookError::Glob(glob.to_owned()))?;
+        let filter = Filter::new(&wanted).map_err(|glob| ScanError::Glob(glob.to_owned()))?;
         let restrictions = catalog.restrictions(&connection.tenant).await;
         let restrictions = restrictions.map_err(ManagerError::from)?;
-        let told = Told::new(self, &connection, &*forge, (filter, restrictions));
+        let told = Scan::new(self, &connection, &*forge, (filter, restrictions));
         let known = catalog.connected(id).await.map_err(ManagerError::from)?.remove(forge_id);
         let word = match told.confirm(&address, known.as_ref(), forge_id).await? {
             Some(word) => word,
             None => match &known {
-                Some(known) => Word::gone(&connection, &known.connected),
+                Some(known) => RepositoryStatus::gone(&connection, &known.connected),
                 None => return Ok(()),
             },
         };
-        Ok(self.keep(&told, vec![(known, word)]).await?)
+        Ok(self.store_changes(&told, vec![(known, word)]).await?)
     }
 
     /// Stores changes, and schedules a fetch of repositories with new commits. Unchanged entries
     /// are not written.
-    async fn keep(
+    async fn store_changes(
         &self,
-        told: &Told<'_>,
-        words: Vec<(Option<Followed>, Word)>,
+        told: &Scan<'_>,
+        words: Vec<(Option<Followed>, RepositoryStatus)>,
     ) -> Result<(), ManagerError> {
         let (connection, catalog) = (told.connection, self.manager.catalog());
         let wanted = filter_of(connection);
@@ -272,7 +277,7 @@ impl Forges {
             |known: &Followed, now: &Connected| known.is_described && has_its_issues(known, now);
         let (mut changed, mut same) = (Vec::new(), Vec::new());
         let (mut problems, mut shown) = (Vec::new(), Vec::new());
-        for (known, Word { now, problem, is_shown }) in words {
+        for (known, RepositoryStatus { now, problem, is_shown }) in words {
             if known.as_ref().and_then(|known| known.problem.as_ref()) != problem.as_ref() {
                 problems.push((now.forge_id.clone(), problem));
             }
@@ -320,7 +325,7 @@ impl Forges {
 }
 
 /// A query in progress, with the stored data that its results are compared with.
-struct Told<'a> {
+struct Scan<'a> {
     forges: &'a Forges,
     connection: &'a Connection,
     forge: &'a dyn Forge,
@@ -331,7 +336,7 @@ struct Told<'a> {
 }
 
 /// The state of a repository on its forge.
-pub(super) struct Word {
+pub(super) struct RepositoryStatus {
     pub(super) now: Connected,
     /// Why some of the data is missing.
     pub(super) problem: Option<Problem>,
@@ -339,20 +344,20 @@ pub(super) struct Word {
     is_shown: bool,
 }
 
-impl Word {
+impl RepositoryStatus {
     /// Returns the state for a repository about which the forge gave no information. It may be
     /// private by now, so nobody may find it if the forge's permissions apply.
-    pub(super) fn untold(by: &Connection, known: &Connected, problem: Problem) -> Self {
+    pub(super) fn unconfirmed(by: &Connection, known: &Connected, problem: Problem) -> Self {
         let readers = by.by_forge.then(|| list(&BTreeSet::new()));
         let now = Connected { issue_readers: readers.clone(), readers, ..known.clone() };
         Self { now, problem: Some(problem), is_shown: false }
     }
 
     /// Returns the state for a repository that the forge no longer has. If someone has added it
-    /// manually, it stays, under the same restriction as with [`Self::untold`].
+    /// manually, it stays, under the same restriction as with [`Self::unconfirmed`].
     pub(super) fn gone(by: &Connection, known: &Connected) -> Self {
         let problem = Problem { reason: String::new(), missing_since: None };
-        let Self { now, .. } = Self::untold(by, known, problem);
+        let Self { now, .. } = Self::unconfirmed(by, known, problem);
         Self { now: Connected { wanted: false, ..now }, problem: None, is_shown: false }
     }
 }
@@ -361,7 +366,7 @@ fn problem(error: &ForgeError) -> Problem {
     Problem { reason: error.to_string(), missing_since: None }
 }
 
-impl<'a> Told<'a> {
+impl<'a> Scan<'a> {
     fn new(
         forges: &'a Forges,
         connection: &'a Connection,
@@ -386,12 +391,12 @@ impl<'a> Told<'a> {
     /// Converts an error that ends the query. The connection shows it to people who may not find
     /// the repository, so it names only the forge.
     fn of_forge(&self, error: ForgeError) -> ForgeError {
-        tracing::warn!(%error, "a forge does not go on telling");
+        tracing::warn!(%error, "an error ends the scan of a forge");
         error.of_forge(&self.connection.url)
     }
 
     /// Determines the state of a listed repository. Most errors affect only that repository.
-    async fn of(&self, listed: Listed) -> Result<Word, ForgeError> {
+    async fn of(&self, listed: ListedRepository) -> Result<RepositoryStatus, ForgeError> {
         let wanted = self.filter.passes(&listed);
         let has_readers = listed.shown_to.has_readers();
         let (mut readers, mut why) = (None, None);
@@ -412,9 +417,9 @@ impl<'a> Told<'a> {
         // A forge can list any URL, even of repositories on other servers, for which its
         // permissions must not apply.
         let decides = self.restrictions.leave_to(self.connection, &listed.url);
-        let public = decides && listed.shown_to == ShownTo::Everyone;
+        let public = decides && listed.shown_to == Visibility::Everyone;
         let (topics, description) = (texts::topics(&listed), texts::description(&listed));
-        let Listed { id, name, url, fork, archived, pushed, .. } = listed;
+        let ListedRepository { id, name, url, fork, archived, pushed, .. } = listed;
         let pushed = settled(pushed, OffsetDateTime::now_utc());
         let (readers, issue_readers) =
             readers.map(|all| (list(&all.code), list(&all.issues))).unzip();
@@ -433,7 +438,7 @@ impl<'a> Told<'a> {
             issue_readers,
         };
         let is_shown = public || decides && self.connection.by_forge && !has_readers;
-        Ok(Word { now, problem: why, is_shown })
+        Ok(RepositoryStatus { now, problem: why, is_shown })
     }
 
     /// Queries the forge about a single repository; `None` if it does not exist.
@@ -442,7 +447,7 @@ impl<'a> Told<'a> {
         address: &Address,
         known: Option<&Followed>,
         forge_id: &str,
-    ) -> Result<Option<Word>, ForgeError> {
+    ) -> Result<Option<RepositoryStatus>, ForgeError> {
         let mut word = match (self.forge.repository(forge_id).await, known) {
             (Ok(found), _) => {
                 self.is_silent.store(false, Ordering::Relaxed);
@@ -450,7 +455,11 @@ impl<'a> Told<'a> {
                 self.of(listed).await?
             }
             (Err(error), Some(known)) if self.is_about_one(&error) => {
-                let word = Word::untold(self.connection, &known.connected, problem(&error));
+                let word = RepositoryStatus::unconfirmed(
+                    self.connection,
+                    &known.connected,
+                    problem(&error),
+                );
                 return Ok(Some(word));
             }
             (Err(error), _) => return Err(error),
@@ -460,7 +469,7 @@ impl<'a> Told<'a> {
         Ok(Some(word))
     }
 
-    async fn readers(&self, listed: &Listed) -> Result<Readers, ForgeError> {
+    async fn readers(&self, listed: &ListedRepository) -> Result<Readers, ForgeError> {
         let lasts = match self.connection.kind == Kind::Github.as_str() {
             true => READERS_OF_GITHUB,
             false => Duration::ZERO,

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Listed {
+pub struct ListedRepository {
     /// Id, which does not change when the repository is renamed or transferred.
     pub id: String,
     /// `owner/name`; on GitLab, the owner can be a nested group.
     pub name: String,
     /// Clone URL over HTTPS.
     pub url: String,
-    pub shown_to: ShownTo,
+    pub shown_to: Visibility,
     pub fork: bool,
     pub archived: bool,
     /// Whether the repository has no commits yet.
@@ -32,7 +32,7 @@ pub struct Listed {
 /// Who may read a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum ShownTo {
+pub enum Visibility {
     /// Anyone, even without an account.
     Everyone,
     /// Everyone with an account on the forge.
@@ -43,7 +43,7 @@ pub enum ShownTo {
     Members,
 }
 
-impl ShownTo {
+impl Visibility {
     /// Returns whether the forge has to be asked who may read the repository.
     pub fn has_readers(self) -> bool {
         matches!(self, Self::Organisation | Self::Members)
@@ -67,7 +67,7 @@ impl From<BTreeSet<String>> for Readers {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
-    pub repositories: Vec<Listed>,
+    pub repositories: Vec<ListedRepository>,
     /// Token of the next page; `None` on the last one.
     pub next: Option<String>,
 }

@@ -7,29 +7,29 @@ use aws::SecretsManager;
 use vault::Vault;
 pub use vault::{VaultLogin, VaultSettings};
 
-use super::kind::SecretPlace;
+use super::kind::SecretLocation;
 use crate::token::Secret;
 
 #[derive(Debug, Default)]
-pub struct Places {
+pub struct SecretStores {
     vault: Option<Vault>,
     aws: SecretsManager,
 }
 
-impl Places {
+impl SecretStores {
     /// Creates the clients. AWS Secrets Manager needs no settings: it is configured as for the AWS CLI.
     pub fn new(vault: Option<VaultSettings>) -> Self {
         Self { vault: vault.map(Vault::new), aws: SecretsManager::default() }
     }
 
-    pub(super) async fn read(&self, place: &SecretPlace) -> Result<Secret, String> {
+    pub(super) async fn read(&self, place: &SecretLocation) -> Result<Secret, String> {
         match place {
-            SecretPlace::Stored(secret) => Ok(secret.clone()),
-            SecretPlace::Vault { path, field } => match &self.vault {
+            SecretLocation::Stored(secret) => Ok(secret.clone()),
+            SecretLocation::Vault { path, field } => match &self.vault {
                 Some(vault) => vault.read(path, field).await,
                 None => Err("this server knows no Vault; set `vault.address` (VAULT_ADDR) and `vault.token` (VAULT_TOKEN)".to_owned()),
             },
-            SecretPlace::Aws { name, field } => self.aws.read(name, field.as_deref()).await,
+            SecretLocation::Aws { name, field } => self.aws.read(name, field.as_deref()).await,
         }
     }
 

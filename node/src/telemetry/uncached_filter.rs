@@ -13,9 +13,9 @@ use tracing_subscriber::layer::{Context, Filter};
 
 /// A filter that is evaluated for each log line and span, except for those that it always rejects.
 #[derive(Debug)]
-pub struct Asked<F>(pub F);
+pub struct UncachedFilter<F>(pub F);
 
-impl<S, F: Filter<S>> Filter<S> for Asked<F> {
+impl<S, F: Filter<S>> Filter<S> for UncachedFilter<F> {
     fn enabled(&self, metadata: &Metadata<'_>, context: &Context<'_, S>) -> bool {
         self.0.enabled(metadata, context)
     }

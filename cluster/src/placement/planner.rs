@@ -4,19 +4,19 @@ use std::collections::{BTreeSet, HashMap};
 
 use super::ring::Ring;
 use super::{
-    Change, FormerOwners, Input, Node, OVERLOAD_PERCENT, Plan, Reason, SHARD_OVERHEAD, State,
+    Change, FormerOwners, Input, Node, NodeState, OVERLOAD_PERCENT, Plan, Reason, SHARD_OVERHEAD,
     UNDERLOAD_PERCENT,
 };
 use crate::name::{NodeName, ShardId};
 
 /// Nodes are referred to by their index in the input.
-pub(super) struct World<'a> {
+pub(super) struct Planner<'a> {
     pub(super) input: &'a Input,
     pub(super) names: Vec<&'a NodeName>,
     /// Looked up once for each holder of each shard.
     numbers: HashMap<&'a NodeName, usize>,
     nodes: Vec<&'a Node>,
-    pub(super) shards: Vec<Held>,
+    pub(super) shards: Vec<Holders>,
     /// Weight of the shards that each node holds.
     load: Vec<u64>,
     /// Weight that each node should hold, in proportion to its capacity.
@@ -34,22 +34,22 @@ pub(super) struct World<'a> {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Held {
+pub(super) struct Holders {
     pub(super) owner: Option<usize>,
     pub(super) replicas: Vec<usize>,
     pub(super) reason: Option<Reason>,
 }
 
-impl<'a> World<'a> {
+impl<'a> Planner<'a> {
     pub(super) fn new(input: &'a Input, former: &'a FormerOwners) -> Self {
         let names: Vec<&NodeName> = input.nodes.keys().collect();
         let numbers: HashMap<&NodeName, usize> =
             names.iter().enumerate().map(|(number, name)| (*name, number)).collect();
         let number = |name: &NodeName| numbers.get(name).copied();
-        let shards: Vec<Held> = input
+        let shards: Vec<Holders> = input
             .shards
             .iter()
-            .map(|shard| Held {
+            .map(|shard| Holders {
                 owner: shard.owner.as_ref().and_then(number),
                 replicas: shard.replicas.iter().filter_map(number).collect(),
                 reason: None,
@@ -78,13 +78,14 @@ impl<'a> World<'a> {
                 world.owned[owner] += world.weight(shard);
             }
         }
-        world.share_out();
+        world.compute_shares();
         world
     }
 
     /// Computes each node's share. Only nodes that may keep shards count.
-    fn share_out(&mut self) {
-        let nodes: Vec<usize> = (0..self.names.len()).filter(|node| self.stays(*node)).collect();
+    fn compute_shares(&mut self) {
+        let nodes: Vec<usize> =
+            (0..self.names.len()).filter(|node| self.may_keep_shards(*node)).collect();
         let zones: BTreeSet<&Option<String>> =
             nodes.iter().map(|node| self.zone(*node)).filter(|zone| zone.is_some()).collect();
         self.zones = zones.len();
@@ -112,20 +113,20 @@ impl<'a> World<'a> {
         self.input.copies.max(1)
     }
 
-    pub(super) fn state(&self, node: usize) -> State {
+    pub(super) fn state(&self, node: usize) -> NodeState {
         self.nodes[node].state
     }
 
     /// Returns whether a node may keep its shards.
-    pub(super) fn stays(&self, node: usize) -> bool {
+    pub(super) fn may_keep_shards(&self, node: usize) -> bool {
         match self.state(node) {
-            State::Active | State::Full => true,
-            State::Leaving | State::Dead => false,
+            NodeState::Active | NodeState::Full => true,
+            NodeState::Leaving | NodeState::Dead => false,
         }
     }
 
     pub(super) fn is_active(&self, node: usize) -> bool {
-        self.state(node) == State::Active
+        self.state(node) == NodeState::Active
     }
 
     fn zone(&self, node: usize) -> &'a Option<String> {
@@ -157,7 +158,7 @@ impl<'a> World<'a> {
     }
 
     /// Returns whether a node owns less than the minimum.
-    pub(super) fn is_short(&self, node: usize) -> bool {
+    pub(super) fn is_underloaded(&self, node: usize) -> bool {
         self.owned[node] < percent(self.own_share[node], UNDERLOAD_PERCENT)
     }
 
@@ -173,7 +174,7 @@ impl<'a> World<'a> {
 
     /// Returns whether a move brings the nodes' [`Self::ownership`] closer together. Each such move reduces the sum of
     /// the squares, so the moves come to an end.
-    pub(super) fn evens_out(&self, shard: usize, from: usize, to: usize) -> bool {
+    pub(super) fn improves_balance(&self, shard: usize, from: usize, to: usize) -> bool {
         // All values are doubled. Half of an odd weight would be rounded, and a shard could move back and forth
         // forever.
         let (weight, twice) =
@@ -206,12 +207,12 @@ impl<'a> World<'a> {
         self.load[node] = self.load[node].saturating_sub(self.weight(shard));
     }
 
-    pub(super) fn because(&mut self, shard: usize, reason: Reason) {
+    pub(super) fn set_reason(&mut self, shard: usize, reason: Reason) {
         self.shards[shard].reason.get_or_insert(reason);
     }
 
     /// Returns whether a copy on `node` would be in another zone than the `others`, as far as there are enough zones.
-    pub(super) fn is_apart(&self, others: &[usize], node: usize) -> bool {
+    pub(super) fn is_in_other_zone(&self, others: &[usize], node: usize) -> bool {
         if others.contains(&node) {
             return false;
         }
@@ -237,7 +238,7 @@ impl<'a> World<'a> {
     pub(super) fn former_owner(&self, shard: usize, others: &[usize]) -> Option<usize> {
         let former = self.former.get(&ShardId(u32::try_from(shard).ok()?))?;
         let former = self.number(former)?;
-        (self.is_active(former) && self.is_apart(others, former)).then_some(former)
+        (self.is_active(former) && self.is_in_other_zone(others, former)).then_some(former)
     }
 
     fn has_room(&self, shard: usize, node: usize) -> bool {
@@ -252,7 +253,7 @@ impl<'a> World<'a> {
         fullness: impl Fn(usize) -> u128,
     ) -> Option<usize> {
         let active = |node: &usize| self.is_active(*node) && !others.contains(node);
-        let apart = |node: &usize| active(node) && self.is_apart(others, *node);
+        let apart = |node: &usize| active(node) && self.is_in_other_zone(others, *node);
         // While some node has room, few others are examined: even in a large cluster, a few lookups on the ring find a
         // place.
         let pick_of = |allowed: &dyn Fn(&usize) -> bool| {

@@ -12,41 +12,41 @@ use parking_lot::Mutex;
 pub const CONFIRMED_FOR: Duration = Duration::from_secs(1);
 /// How long a credential is accepted while the catalog is unavailable.
 const GRACE: Duration = Duration::from_secs(600);
-const MAX_REMEMBERED: usize = 4096;
+const MAX_ENTRIES: usize = 4096;
 
 /// Records of credentials, each with the time of its last confirmation.
-pub struct Remembered<K, V>(Mutex<HashMap<K, (V, Instant)>>);
+pub struct CredentialCache<K, V>(Mutex<HashMap<K, (V, Instant)>>);
 
-impl<K, V> Default for Remembered<K, V> {
+impl<K, V> Default for CredentialCache<K, V> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<K: Eq + Hash, V: Clone> Remembered<K, V> {
+impl<K: Eq + Hash, V: Clone> CredentialCache<K, V> {
     /// Remembers a credential if there is room. `asked` is the time before the catalog was queried.
     pub fn keep(&self, key: K, value: V, asked: Instant) {
         let mut all = self.0.lock();
-        if all.len() >= MAX_REMEMBERED {
+        if all.len() >= MAX_ENTRIES {
             all.retain(|_, (_, at)| at.elapsed() < GRACE);
         }
-        if all.len() < MAX_REMEMBERED || all.contains_key(&key) {
+        if all.len() < MAX_ENTRIES || all.contains_key(&key) {
             all.insert(key, (value, asked));
         }
     }
 
     /// Returns the record of a credential that was confirmed within [`CONFIRMED_FOR`].
     pub fn confirmed(&self, key: &K) -> Option<V> {
-        self.known_for(key, CONFIRMED_FOR)
+        self.get_within(key, CONFIRMED_FOR)
     }
 
     /// Returns the record of a credential that was confirmed within [`GRACE`]. For use only while
     /// the catalog is unavailable.
-    pub fn recall(&self, key: &K) -> Option<V> {
-        self.known_for(key, GRACE)
+    pub fn get_during_outage(&self, key: &K) -> Option<V> {
+        self.get_within(key, GRACE)
     }
 
-    fn known_for(&self, key: &K, longest: Duration) -> Option<V> {
+    fn get_within(&self, key: &K, longest: Duration) -> Option<V> {
         let all = self.0.lock();
         all.get(key).filter(|(_, at)| at.elapsed() < longest).map(|(value, _)| value.clone())
     }

@@ -21,10 +21,10 @@ const LEVEL: i32 = 1;
 
 /// Cached responses of forges, by URL and credential. Clones share the cache.
 #[derive(Clone, Default)]
-pub struct Answers(Arc<Mutex<Kept>>);
+pub struct ResponseCache(Arc<Mutex<CacheEntries>>);
 
 #[derive(Default)]
-struct Kept {
+struct CacheEntries {
     all: HashMap<Key, Compressed>,
     /// Compressed size of all bodies.
     bytes: usize,
@@ -34,7 +34,7 @@ struct Kept {
 pub(crate) type Key = [u8; 32];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Answer {
+pub(crate) struct CachedResponse {
     pub(crate) tag: HeaderValue,
     /// `Link` header, which points to other pages.
     pub(crate) links: Option<HeaderValue>,
@@ -64,17 +64,17 @@ pub(crate) fn key(url: &Url, login: Option<&Login>) -> Key {
     key
 }
 
-impl Answers {
-    pub(crate) fn find(&self, key: &Key) -> Option<Answer> {
+impl ResponseCache {
+    pub(crate) fn find(&self, key: &Key) -> Option<CachedResponse> {
         let mut kept = self.0.lock();
         let answer = kept.all.get_mut(key)?;
         answer.used = Instant::now();
         let body = zstd::bulk::decompress(&answer.body, answer.length).ok()?;
-        Some(Answer { tag: answer.tag.clone(), links: answer.links.clone(), body })
+        Some(CachedResponse { tag: answer.tag.clone(), links: answer.links.clone(), body })
     }
 
     /// Replaces the cached response for this key. If the cache is full, the response is not stored.
-    pub(crate) fn keep(&self, key: Key, Answer { tag, links, body }: Answer) {
+    pub(crate) fn keep(&self, key: Key, CachedResponse { tag, links, body }: CachedResponse) {
         let Ok(compressed) = zstd::bulk::compress(&body, LEVEL) else { return };
         let mut kept = self.0.lock();
         kept.remove(&key);
@@ -92,7 +92,7 @@ impl Answers {
     }
 }
 
-impl Kept {
+impl CacheEntries {
     fn remove(&mut self, key: &Key) {
         if let Some(answer) = self.all.remove(key) {
             self.bytes -= answer.body.len();
@@ -100,7 +100,7 @@ impl Kept {
     }
 }
 
-impl fmt::Debug for Answers {
+impl fmt::Debug for ResponseCache {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter
             .debug_struct("Answers")
@@ -114,8 +114,8 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use aeterna_access::token::Secret;
 
-    use super::super::testing::Recorded;
-    use super::super::{Kind, Listed};
+    use super::super::testing::FakeForge;
+    use super::super::{Kind, ListedRepository};
     use super::*;
 
     const LIST: &str =
@@ -124,26 +124,27 @@ mod tests {
     const OTHER: &str = r#"[{"id":4,"path_with_namespace":"acme/shop","http_url_to_repo":""}]"#;
 
     #[tokio::test]
-    async fn an_answer_is_sent_again_only_when_it_has_changed() {
-        let server = Recorded::start(&[(LIST, 200, ONE)]).await;
-        let answers = Answers::default();
+    async fn an_unchanged_response_comes_from_the_cache() {
+        let server = FakeForge::start(&[(LIST, 200, ONE)]).await;
+        let answers = ResponseCache::default();
         let page = async || {
             // The server creates a new client for each round.
             let forge = server.client_with(Kind::Gitlab, "", Some(answers.clone()));
             forge.page(None).await.unwrap().repositories
         };
-        let names = |all: &[Listed]| all.iter().map(|one| one.name.clone()).collect::<Vec<_>>();
+        let names =
+            |all: &[ListedRepository]| all.iter().map(|one| one.name.clone()).collect::<Vec<_>>();
         let first = page().await;
         assert_eq!(names(&first), ["acme/app"]);
         assert_eq!(page().await, first);
-        *server.answers.0.lock().unwrap() = &[(LIST, 200, OTHER)];
+        *server.answers.lock().unwrap() = &[(LIST, 200, OTHER)];
         assert_eq!(names(&page().await), ["acme/shop"]);
         assert_eq!(names(&page().await), ["acme/shop"]);
-        assert_eq!(*server.statuses.0.lock().unwrap(), [200, 304, 200, 304]);
+        assert_eq!(*server.statuses.lock().unwrap(), [200, 304, 200, 304]);
     }
 
     #[test]
-    fn answers_are_kept_by_credential_as_far_as_there_is_room() {
+    fn the_cache_is_keyed_by_credential_and_bounded() {
         let url = Url::parse("https://git.example/a").unwrap();
         let login =
             |user: &str, password| Login { user: user.to_owned(), password: Secret::new(password) };
@@ -151,8 +152,8 @@ mod tests {
             .map(|login| key(&url, login.as_ref()));
         assert!(keys[0] != keys[1] && keys[1] != keys[2]);
 
-        let answers = Answers::default();
-        let answer = |body: &[u8]| Answer {
+        let answers = ResponseCache::default();
+        let answer = |body: &[u8]| CachedResponse {
             tag: HeaderValue::from_static("\"1\""),
             links: Some(HeaderValue::from_static("</a?page=2>; rel=\"next\"")),
             body: body.to_vec(),

@@ -3,23 +3,24 @@
 use std::time::{Duration, Instant};
 
 use crate::check::JUDGE;
-use crate::clients::ask;
+use crate::clients::send_request;
 use crate::history::{Answer, Call};
 use crate::node::Node;
 use crate::remotes::Remote;
-use crate::world::World;
+use crate::testbed::Testbed;
 
 /// Time for unfinished work to complete.
-const PATIENCE: Duration = Duration::from_secs(120);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const INDEXING_TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Requests the state of every repository that ever existed, updates the existing ones, and searches through every
 /// node. The checks evaluate the answers later.
-pub(crate) fn ask_everything(world: &World, remotes: &[Remote], gone: &[String]) {
-    let until = Instant::now() + PATIENCE;
+pub(crate) fn request_final_state(world: &Testbed, remotes: &[Remote], gone: &[String]) {
+    let until = Instant::now() + INDEXING_TIMEOUT;
     let mut turn = world.nodes.iter().cycle();
     let mut there = Vec::new();
-    let mut ask_next = |call: Call| turn.next().map(|node| ask(world, JUDGE, node, call, ""));
+    let mut ask_next =
+        |call: Call| turn.next().map(|node| send_request(world, JUDGE, node, call, ""));
     for name in gone {
         ask_next(Call::Show(name.clone()));
     }
@@ -40,7 +41,7 @@ pub(crate) fn ask_everything(world: &World, remotes: &[Remote], gone: &[String])
                 }
                 break;
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
     for remote in &there {
@@ -54,7 +55,7 @@ pub(crate) fn ask_everything(world: &World, remotes: &[Remote], gone: &[String])
             if is_newest || Instant::now() >= until {
                 break;
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
     for node in &world.nodes {
@@ -63,12 +64,12 @@ pub(crate) fn ask_everything(world: &World, remotes: &[Remote], gone: &[String])
 }
 
 /// Repeats a search until the answer is complete.
-fn search(world: &World, node: &Node, until: Instant) {
+fn search(world: &Testbed, node: &Node, until: Instant) {
     loop {
-        let answer = ask(world, JUDGE, node, Call::Search { require_complete: false }, "");
+        let answer = send_request(world, JUDGE, node, Call::Search { require_complete: false }, "");
         if matches!(answer, Answer::Found { complete: true, .. }) || Instant::now() >= until {
             return;
         }
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }

@@ -20,12 +20,12 @@ const LONGEST_PROBATION: u32 = 16;
 
 /// Past observations. All times are relative to the same moment, by a monotonic clock.
 #[derive(Clone, Debug, Default)]
-pub struct Memory {
+pub struct Observations {
     /// Since when this process has observed without a pause. After a pause, such as by SIGSTOP, all other nodes seem to
     /// have been silent for as long, which says nothing about them.
     watching_since: Option<Duration>,
     looked_at: Duration,
-    nodes: BTreeMap<NodeName, Seen>,
+    nodes: BTreeMap<NodeName, NodeRecord>,
     /// Since when the set of live nodes has not changed.
     same_since: Duration,
     alive: BTreeSet<NodeName>,
@@ -46,7 +46,7 @@ pub(super) struct Departure {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Seen {
+struct NodeRecord {
     /// Since when gossip has not shown the node.
     absent_since: Option<Duration>,
     dead_since: Option<Duration>,
@@ -59,8 +59,14 @@ struct Seen {
     restarts: u32,
 }
 
-impl Seen {
-    fn see_run(&mut self, generation: u64, was_dead: bool, now: Duration, rules: &Rules) {
+impl NodeRecord {
+    fn observe_generation(
+        &mut self,
+        generation: u64,
+        was_dead: bool,
+        now: Duration,
+        rules: &Rules,
+    ) {
         match self.run {
             Some((known, _)) if known == generation && !was_dead => return,
             Some((_, since)) => {
@@ -73,14 +79,14 @@ impl Seen {
     }
 
     /// Returns when the node's probation ends.
-    fn steady_at(&self, rules: &Rules) -> Option<Duration> {
+    fn probation_ends_at(&self, rules: &Rules) -> Option<Duration> {
         // The first restart does not count: it may be an upgrade.
         let doublings = self.restarts.saturating_sub(1).min(LONGEST_PROBATION.ilog2());
         self.run.map(|(_, since)| since + rules.return_grace * (1 << doublings))
     }
 }
 
-impl Memory {
+impl Observations {
     /// Records the current state. Must be called often: after a gap of more than half a heartbeat timeout, no node
     /// counts as dead until it has been silent for a whole timeout again.
     pub fn observe(
@@ -96,10 +102,10 @@ impl Memory {
             self.watching_since = Some(now);
         }
         self.looked_at = now;
-        self.see_nodes(map, peers, now, rules);
-        self.see_owners(map, now);
-        self.see_voters(map, peers, raft, now);
-        self.see_departure(map, peers, raft, now);
+        self.observe_nodes(map, peers, now, rules);
+        self.observe_owners(map, now);
+        self.observe_voters(map, peers, raft, now);
+        self.observe_departure(map, peers, raft, now);
         self.learn_sizes(map, peers);
     }
 
@@ -107,7 +113,7 @@ impl Memory {
         self.sizes.learn(map, peers);
     }
 
-    fn see_nodes(&mut self, map: &ShardMap, peers: &PeersView, now: Duration, rules: &Rules) {
+    fn observe_nodes(&mut self, map: &ShardMap, peers: &PeersView, now: Duration, rules: &Rules) {
         let known = |name: &NodeName| map.members().contains_key(name) || peers.contains_key(name);
         self.nodes.retain(|name, _| known(name));
         for name in map.members().keys().chain(peers.keys()) {
@@ -126,7 +132,7 @@ impl Memory {
             } else if liveness == Some(Liveness::Alive) {
                 let was_dead = seen.dead_since.take().is_some();
                 let generation = peer.map_or(0, |peer| peer.generation);
-                seen.see_run(generation, was_dead, now, rules);
+                seen.observe_generation(generation, was_dead, now, rules);
                 if was_dead && !std::mem::take(&mut seen.has_left) {
                     seen.returned_at = Some(now);
                 }
@@ -140,7 +146,7 @@ impl Memory {
         }
     }
 
-    fn see_owners(&mut self, map: &ShardMap, now: Duration) {
+    fn observe_owners(&mut self, map: &ShardMap, now: Duration) {
         self.former_owners.retain(|_, (_, since)| now.saturating_sub(*since) < FORMER_OWNER_FOR);
         let (version, owners) = &mut self.owners;
         if *version == map.version() {
@@ -157,7 +163,13 @@ impl Memory {
         }
     }
 
-    fn see_departure(&mut self, map: &ShardMap, peers: &PeersView, raft: &RaftView, now: Duration) {
+    fn observe_departure(
+        &mut self,
+        map: &ShardMap,
+        peers: &PeersView,
+        raft: &RaftView,
+        now: Duration,
+    ) {
         let peer_of = |id: &RaftId, name: &NodeName| {
             peers.get(name).filter(|peer| peer.alive() && peer.raft_id == Some(*id))
         };
@@ -177,7 +189,13 @@ impl Memory {
         self.departure = is_needed.then_some(Departure { voters: going, since });
     }
 
-    fn see_voters(&mut self, map: &ShardMap, peers: &PeersView, raft: &RaftView, now: Duration) {
+    fn observe_voters(
+        &mut self,
+        map: &ShardMap,
+        peers: &PeersView,
+        raft: &RaftView,
+        now: Duration,
+    ) {
         let is_lost = |id: &RaftId, name: &NodeName| {
             let has_other_disk = peers.get(name).is_some_and(|peer| {
                 peer.alive() && peer.raft_id.is_some_and(|raft_id| raft_id != *id)
@@ -238,8 +256,8 @@ impl Memory {
     }
 
     /// Returns whether a node has run long enough to get shards for balance.
-    pub(super) fn is_steady(&self, name: &NodeName, now: Duration, rules: &Rules) -> bool {
-        let steady_at = self.nodes.get(name).and_then(|seen| seen.steady_at(rules));
+    pub(super) fn is_past_probation(&self, name: &NodeName, now: Duration, rules: &Rules) -> bool {
+        let steady_at = self.nodes.get(name).and_then(|seen| seen.probation_ends_at(rules));
         steady_at.is_some_and(|at| at <= now)
     }
 
@@ -250,7 +268,7 @@ impl Memory {
     }
 
     /// Returns how long the set of live nodes has not changed.
-    pub(super) fn same_for(&self, now: Duration) -> Duration {
+    pub(super) fn stable_for(&self, now: Duration) -> Duration {
         now.saturating_sub(self.same_since)
     }
 
@@ -273,8 +291,8 @@ impl Memory {
     /// Returns whether to check for balance: the last check is long ago, or a node's probation has ended since.
     pub(super) fn is_balance_due(&self, now: Duration, rules: &Rules) -> bool {
         let Some(at) = self.balanced_at else { return true };
-        let became_steady = |seen: &Seen| {
-            let steady_at = seen.steady_at(rules);
+        let became_steady = |seen: &NodeRecord| {
+            let steady_at = seen.probation_ends_at(rules);
             steady_at.is_some_and(|steady_at| at < steady_at && steady_at <= now)
         };
         now.saturating_sub(at) >= rules.rebalance_interval || self.nodes.values().any(became_steady)

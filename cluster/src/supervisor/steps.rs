@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Held, HeldState};
+use super::{HostedShard, HostedState};
 use crate::name::{Epoch, NodeName, ShardId};
 use crate::shard_map::{Shard, ShardMap};
 
@@ -23,8 +23,8 @@ pub enum Step {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Holding<'a> {
-    pub held: &'a BTreeMap<ShardId, Held>,
+pub struct LocalShards<'a> {
+    pub held: &'a BTreeMap<ShardId, HostedShard>,
     /// Shards handed over since this process started, with their epochs.
     pub handed_over: &'a BTreeMap<ShardId, Epoch>,
     /// Shards copied since this process started, with their epochs.
@@ -32,7 +32,7 @@ pub struct Holding<'a> {
 }
 
 /// Returns the next step for each shard that needs one. Shards that are being opened or closed need none.
-pub fn next_steps(map: &ShardMap, me: &NodeName, holding: Holding) -> BTreeMap<ShardId, Step> {
+pub fn next_steps(map: &ShardMap, me: &NodeName, holding: LocalShards) -> BTreeMap<ShardId, Step> {
     let shards = (0u32..).map(ShardId).zip(map.shards());
     let steps = shards.filter_map(|(number, shard)| {
         let held = holding.held.get(&number);
@@ -49,20 +49,20 @@ pub fn next_steps(map: &ShardMap, me: &NodeName, holding: Holding) -> BTreeMap<S
     steps.collect()
 }
 
-fn step_of_owner(shard: &Shard, held: Option<&Held>, is_handed_over: bool) -> Option<Step> {
+fn step_of_owner(shard: &Shard, held: Option<&HostedShard>, is_handed_over: bool) -> Option<Step> {
     let epoch = shard.epoch;
     let state = held.map(|held| held.state);
-    let is_copy = state == Some(HeldState::Replica);
+    let is_copy = state == Some(HostedState::Replica);
     if held.is_some_and(|held| held.epoch != epoch && !is_copy) {
         return Some(Step::Release);
     }
     match (&shard.moving_to, state) {
         (Some(_), _) if is_handed_over => Some(Step::EndMove(epoch)),
         // A shard must be open before its hand-over: the disk may have more than cold storage.
-        (_, None | Some(HeldState::Failed | HeldState::Replica)) => Some(Step::Activate(epoch)),
+        (_, None | Some(HostedState::Failed | HostedState::Replica)) => Some(Step::Activate(epoch)),
         (Some(_), Some(_)) => shard.copied.then_some(Step::HandOver(epoch)),
         // The move was cancelled.
-        (None, Some(HeldState::HandedOver)) => Some(Step::Activate(epoch)),
+        (None, Some(HostedState::HandedOver)) => Some(Step::Activate(epoch)),
         (None, Some(_)) => is_handed_over.then_some(Step::Activate(epoch)),
     }
 }
@@ -70,12 +70,12 @@ fn step_of_owner(shard: &Shard, held: Option<&Held>, is_handed_over: bool) -> Op
 fn step_of_other(
     shard: &Shard,
     me: &NodeName,
-    held: Option<&Held>,
+    held: Option<&HostedShard>,
     is_copied: bool,
 ) -> Option<Step> {
     let is_coming = shard.moving_to.as_ref() == Some(me);
     let is_wanted = is_coming || shard.replicas.contains(me);
-    let copy = held.filter(|held| held.state == HeldState::Replica);
+    let copy = held.filter(|held| held.state == HostedState::Replica);
     if held.is_some() && (copy.is_none() || !is_wanted) {
         return Some(Step::Release);
     }
@@ -89,7 +89,11 @@ fn step_of_other(
 
 /// Returns the next step for each shard of a node that stops. Only shards that it still owns and has not uploaded are
 /// uploaded.
-pub fn closing_steps(map: &ShardMap, me: &NodeName, holding: Holding) -> BTreeMap<ShardId, Step> {
+pub fn closing_steps(
+    map: &ShardMap,
+    me: &NodeName,
+    holding: LocalShards,
+) -> BTreeMap<ShardId, Step> {
     let idle = holding.held.values().filter(|held| !is_busy(held.state));
     let steps = idle.map(|held| {
         let entry = map.shard(held.shard);
@@ -102,12 +106,13 @@ pub fn closing_steps(map: &ShardMap, me: &NodeName, holding: Holding) -> BTreeMa
     steps.collect()
 }
 
-fn is_busy(state: HeldState) -> bool {
+fn is_busy(state: HostedState) -> bool {
     match state {
-        HeldState::Opening | HeldState::Closing => true,
-        HeldState::Serving | HeldState::Replica | HeldState::HandedOver | HeldState::Failed => {
-            false
-        }
+        HostedState::Opening | HostedState::Closing => true,
+        HostedState::Serving
+        | HostedState::Replica
+        | HostedState::HandedOver
+        | HostedState::Failed => false,
     }
 }
 
@@ -146,29 +151,34 @@ mod tests {
 
     fn step(
         map: &ShardMap,
-        held: Option<(u64, HeldState)>,
+        held: Option<(u64, HostedState)>,
         handed_over: Option<u64>,
     ) -> Option<Step> {
-        let held =
-            held.map(|(epoch, state)| Held { shard: SHARD, epoch: Epoch(epoch), state, bytes: 0 });
+        let held = held.map(|(epoch, state)| HostedShard {
+            shard: SHARD,
+            epoch: Epoch(epoch),
+            state,
+            bytes: 0,
+        });
         let held = held.into_iter().map(|held| (SHARD, held)).collect();
         let handed_over = handed_over.into_iter().map(|epoch| (SHARD, Epoch(epoch))).collect();
-        let holding = Holding { held: &held, handed_over: &handed_over, copied: &BTreeMap::new() };
+        let holding =
+            LocalShards { held: &held, handed_over: &handed_over, copied: &BTreeMap::new() };
         next_steps(map, &name(0), holding).remove(&SHARD)
     }
 
     /// Returns the next step of node 1, which owns nothing.
     fn step_of_node_1(
         map: &ShardMap,
-        held: Option<(u64, HeldState)>,
+        held: Option<(u64, HostedState)>,
         copied: Option<u64>,
     ) -> Option<Step> {
         let held = held.map(|(epoch, state)| {
-            (SHARD, Held { shard: SHARD, epoch: Epoch(epoch), state, bytes: 0 })
+            (SHARD, HostedShard { shard: SHARD, epoch: Epoch(epoch), state, bytes: 0 })
         });
         let held = held.into_iter().collect();
         let copied = copied.into_iter().map(|epoch| (SHARD, Epoch(epoch))).collect();
-        let holding = Holding { held: &held, handed_over: &BTreeMap::new(), copied: &copied };
+        let holding = LocalShards { held: &held, handed_over: &BTreeMap::new(), copied: &copied };
         next_steps(map, &name(1), holding).remove(&SHARD)
     }
 
@@ -176,47 +186,50 @@ mod tests {
     fn an_owner_serves() {
         let map = map();
         assert_eq!(step(&map, None, None), Some(Step::Activate(Epoch(1))));
-        assert_eq!(step(&map, Some((1, HeldState::Opening)), None), None);
-        assert_eq!(step(&map, Some((1, HeldState::Serving)), None), None);
-        assert_eq!(step(&map, Some((1, HeldState::Failed)), None), Some(Step::Activate(Epoch(1))));
+        assert_eq!(step(&map, Some((1, HostedState::Opening)), None), None);
+        assert_eq!(step(&map, Some((1, HostedState::Serving)), None), None);
+        assert_eq!(
+            step(&map, Some((1, HostedState::Failed)), None),
+            Some(Step::Activate(Epoch(1)))
+        );
     }
 
     #[test]
-    fn a_node_that_stops_uploads_what_is_its_own() {
+    fn a_stopping_node_uploads_the_shards_it_owns() {
         let mut map = map();
-        let step = |map: &ShardMap, state: HeldState, handed_over: Option<u64>| {
-            let held = Held { shard: SHARD, epoch: Epoch(1), state, bytes: 0 };
+        let step = |map: &ShardMap, state: HostedState, handed_over: Option<u64>| {
+            let held = HostedShard { shard: SHARD, epoch: Epoch(1), state, bytes: 0 };
             let held = BTreeMap::from([(SHARD, held)]);
             let handed_over = handed_over.into_iter().map(|epoch| (SHARD, Epoch(epoch))).collect();
             let copied = BTreeMap::new();
-            let holding = Holding { held: &held, handed_over: &handed_over, copied: &copied };
+            let holding = LocalShards { held: &held, handed_over: &handed_over, copied: &copied };
             closing_steps(map, &name(0), holding).remove(&SHARD)
         };
-        assert_eq!(step(&map, HeldState::Serving, None), Some(Step::Close));
-        assert_eq!(step(&map, HeldState::Closing, None), None);
-        assert_eq!(step(&map, HeldState::HandedOver, Some(1)), Some(Step::Release));
+        assert_eq!(step(&map, HostedState::Serving, None), Some(Step::Close));
+        assert_eq!(step(&map, HostedState::Closing, None), None);
+        assert_eq!(step(&map, HostedState::HandedOver, Some(1)), Some(Step::Release));
         assign(&mut map, 1);
-        assert_eq!(step(&map, HeldState::Serving, None), Some(Step::Release));
+        assert_eq!(step(&map, HostedState::Serving, None), Some(Step::Release));
     }
 
     #[test]
-    fn what_is_held_under_another_epoch_is_let_go_first() {
+    fn a_shard_under_another_epoch_is_released_first() {
         let mut map = map();
         assign(&mut map, 1);
         assign(&mut map, 0);
-        assert_eq!(step(&map, Some((1, HeldState::Serving)), None), Some(Step::Release));
-        assert_eq!(step(&map, Some((1, HeldState::Closing)), None), None);
+        assert_eq!(step(&map, Some((1, HostedState::Serving)), None), Some(Step::Release));
+        assert_eq!(step(&map, Some((1, HostedState::Closing)), None), None);
         assert_eq!(step(&map, None, Some(1)), Some(Step::Activate(Epoch(3))));
     }
 
     #[test]
-    fn who_owns_it_no_more_lets_go() {
+    fn a_former_owner_releases_the_shard() {
         let mut map = map();
         assign(&mut map, 1);
-        for state in [HeldState::Serving, HeldState::HandedOver, HeldState::Failed] {
+        for state in [HostedState::Serving, HostedState::HandedOver, HostedState::Failed] {
             assert_eq!(step(&map, Some((1, state)), Some(1)), Some(Step::Release));
         }
-        assert_eq!(step(&map, Some((1, HeldState::Opening)), None), None);
+        assert_eq!(step(&map, Some((1, HostedState::Opening)), None), None);
         assert_eq!(step(&map, None, Some(1)), None);
     }
 
@@ -226,31 +239,31 @@ mod tests {
         begin_move(&mut map);
         let (replicate, tell) = (Some(Step::Replicate(Epoch(1))), Some(Step::TellCopied(Epoch(1))));
         assert_eq!(step_of_node_1(&map, None, None), replicate);
-        assert_eq!(step_of_node_1(&map, Some((1, HeldState::Opening)), None), None);
+        assert_eq!(step_of_node_1(&map, Some((1, HostedState::Opening)), None), None);
         // With a host that makes copies, then with one that does not.
-        assert_eq!(step_of_node_1(&map, Some((1, HeldState::Replica)), None), tell);
+        assert_eq!(step_of_node_1(&map, Some((1, HostedState::Replica)), None), tell);
         assert_eq!(step_of_node_1(&map, None, Some(1)), tell);
         // A failed shard from before is no copy.
-        assert_eq!(step_of_node_1(&map, Some((1, HeldState::Failed)), None), Some(Step::Release));
+        assert_eq!(step_of_node_1(&map, Some((1, HostedState::Failed)), None), Some(Step::Release));
         // The owner continues to write until the copy is reported.
-        assert_eq!(step(&map, Some((1, HeldState::Serving)), None), None);
+        assert_eq!(step(&map, Some((1, HostedState::Serving)), None), None);
         map.apply(Command::Copied { shard: SHARD, seen: Epoch(1) });
-        assert_eq!(step_of_node_1(&map, Some((1, HeldState::Replica)), None), None);
+        assert_eq!(step_of_node_1(&map, Some((1, HostedState::Replica)), None), None);
         assert_eq!(step_of_node_1(&map, None, Some(1)), None);
         // After a restart the node copies again.
         assert_eq!(step_of_node_1(&map, None, None), replicate);
         map.apply(Command::EndMove { shard: SHARD, seen: Epoch(1) });
         let activate = Some(Step::Activate(Epoch(2)));
-        assert_eq!(step_of_node_1(&map, Some((1, HeldState::Replica)), Some(1)), activate);
+        assert_eq!(step_of_node_1(&map, Some((1, HostedState::Replica)), Some(1)), activate);
         assert_eq!(step_of_node_1(&map, None, Some(1)), activate);
     }
 
     #[test]
-    fn a_copy_for_a_move_that_was_given_up_goes() {
+    fn the_copy_for_a_cancelled_move_is_released() {
         let mut map = map();
         begin_move(&mut map);
         map.apply(Command::AbortMove { shard: SHARD, seen: Epoch(1) });
-        let replica = Some((1, HeldState::Replica));
+        let replica = Some((1, HostedState::Replica));
         assert_eq!(step_of_node_1(&map, replica, Some(1)), Some(Step::Release));
         assert_eq!(step_of_node_1(&map, None, Some(1)), None);
     }
@@ -261,11 +274,11 @@ mod tests {
         let replicas = vec![name(1)];
         let assignment = Assignment { shard: SHARD, seen: Epoch(1), owner: name(0), replicas };
         map.apply(Command::Assign { assignments: vec![assignment] });
-        let replica = Some((1, HeldState::Replica));
+        let replica = Some((1, HostedState::Replica));
         assert_eq!(step_of_node_1(&map, None, None), Some(Step::Replicate(Epoch(1))));
         assert_eq!(step_of_node_1(&map, replica, None), None);
         // This copy was made under an earlier epoch.
-        let older = Some((0, HeldState::Replica));
+        let older = Some((0, HostedState::Replica));
         assert_eq!(step_of_node_1(&map, older, Some(0)), Some(Step::Replicate(Epoch(1))));
         // The owner dies, and the replica becomes the owner.
         assign(&mut map, 1);
@@ -278,23 +291,23 @@ mod tests {
         begin_move(&mut map);
         map.apply(Command::Copied { shard: SHARD, seen: Epoch(1) });
         let (hand_over, end) = (Some(Step::HandOver(Epoch(1))), Some(Step::EndMove(Epoch(1))));
-        assert_eq!(step(&map, Some((1, HeldState::Serving)), None), hand_over);
+        assert_eq!(step(&map, Some((1, HostedState::Serving)), None), hand_over);
         // With a host that continues to serve, then with one that does not.
-        assert_eq!(step(&map, Some((1, HeldState::HandedOver)), Some(1)), end);
+        assert_eq!(step(&map, Some((1, HostedState::HandedOver)), Some(1)), end);
         assert_eq!(step(&map, None, Some(1)), end);
         // After a restart the upload is no longer certain.
         assert_eq!(step(&map, None, None), Some(Step::Activate(Epoch(1))));
-        assert_eq!(step(&map, Some((1, HeldState::HandedOver)), None), hand_over);
+        assert_eq!(step(&map, Some((1, HostedState::HandedOver)), None), hand_over);
     }
 
     #[test]
-    fn a_move_that_is_given_up_leaves_the_owner_writing() {
+    fn the_owner_writes_again_after_a_cancelled_move() {
         let mut map = map();
         begin_move(&mut map);
         map.apply(Command::AbortMove { shard: SHARD, seen: Epoch(1) });
         let again = Some(Step::Activate(Epoch(1)));
-        assert_eq!(step(&map, Some((1, HeldState::HandedOver)), Some(1)), again);
+        assert_eq!(step(&map, Some((1, HostedState::HandedOver)), Some(1)), again);
         assert_eq!(step(&map, None, Some(1)), again);
-        assert_eq!(step(&map, Some((1, HeldState::Serving)), Some(1)), again);
+        assert_eq!(step(&map, Some((1, HostedState::Serving)), Some(1)), again);
     }
 }

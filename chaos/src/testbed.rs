@@ -14,7 +14,7 @@ use crate::node::Node;
 use crate::remotes::PART_BYTES;
 use crate::servers::Server;
 
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const PEER_PORT: u16 = 8081;
 const GOSSIP_PORT: u16 = 8082;
 pub(crate) const SHARDS: u32 = 24;
@@ -31,7 +31,7 @@ pub(crate) struct Plan {
     pub(crate) servers: Vec<(String, String)>,
 }
 
-pub(crate) struct World {
+pub(crate) struct Testbed {
     pub(crate) nodes: Vec<Node>,
     pub(crate) database: Server,
     pub(crate) store: Server,
@@ -40,7 +40,7 @@ pub(crate) struct World {
     pub(crate) is_over: AtomicBool,
 }
 
-impl World {
+impl Testbed {
     /// Creates the hosts and nodes, without starting them.
     pub(crate) fn new(plan: &Plan, database: Server, store: Server) -> Result<Arc<Self>> {
         let history = History::new(&plan.folder.join("history.jsonl"))?;
@@ -85,18 +85,18 @@ impl World {
             if Instant::now() >= until {
                 bail!("not settled within {within:?}: {what}");
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 
     /// Returns the index of the leader, according to the first node that knows one.
     pub(crate) fn leader(&self) -> Option<usize> {
-        let leads = |node: &Node| self.place(node.cluster()?["raft"]["leader"].as_str()?);
+        let leads = |node: &Node| self.index_of(node.cluster()?["raft"]["leader"].as_str()?);
         self.nodes.iter().find_map(leads)
     }
 
     /// Returns a node's index.
-    pub(crate) fn place(&self, name: &str) -> Option<usize> {
+    pub(crate) fn index_of(&self, name: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node.name == name)
     }
 
@@ -104,7 +104,7 @@ impl World {
     pub(crate) fn pause(&self, milliseconds: u64) {
         let until = Instant::now() + Duration::from_millis(milliseconds);
         while !self.is_over() && Instant::now() < until {
-            std::thread::sleep(until.saturating_duration_since(Instant::now()).min(LOOK_EVERY));
+            std::thread::sleep(until.saturating_duration_since(Instant::now()).min(POLL_INTERVAL));
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::class::{Class, View};
+use super::class::{AttributeView, Class};
 use super::entities::Principal;
 use super::error::PolicyError;
 use super::layer::Verdict;
@@ -19,65 +19,65 @@ const MAX_VERDICTS: usize = 512;
 
 /// Cache for the latest callers of one set of policies. It needs no invalidation, because a set never changes.
 #[derive(Default)]
-pub(super) struct Known(PerCaller<(), Result<Arc<KnownCaller>, Arc<PolicyError>>>);
+pub(super) struct VerdictCache(PerCaller<(), Result<Arc<CachedCaller>, Arc<PolicyError>>>);
 
-pub(super) struct KnownCaller {
+pub(super) struct CachedCaller {
     pub(super) principal: Principal,
-    verdicts: Mutex<HashMap<Key, Verdict>>,
+    verdicts: Mutex<HashMap<VerdictKey, Verdict>>,
 }
 
 /// Everything that a verdict depends on besides the caller: a layer of an action's policies, and the attributes it
 /// reads.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Key {
+pub(super) struct VerdictKey {
     action: Action,
     layer: usize,
-    about: About,
+    about: ResourceKey,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum About {
+enum ResourceKey {
     Repository(Class<String, Vec<String>>),
     Tenant(String),
     Cluster,
 }
 
-impl Key {
+impl VerdictKey {
     /// Returns `None` for resources that are seldom looked up twice.
     pub(super) fn new(
         (action, layer): (Action, usize),
         resource: &Resource<'_>,
-        view: &View,
+        view: &AttributeView,
     ) -> Option<Self> {
         let about = match resource {
-            Resource::Repository(_) if view.tells_all_apart() => return None,
-            Resource::Repository(one) => About::Repository(view.class(one).to_owned()),
-            Resource::Tenant(name) => About::Tenant((*name).to_owned()),
-            Resource::Cluster => About::Cluster,
+            Resource::Repository(_) if view.distinguishes_all() => return None,
+            Resource::Repository(one) => ResourceKey::Repository(view.class(one).to_owned()),
+            Resource::Tenant(name) => ResourceKey::Tenant((*name).to_owned()),
+            Resource::Cluster => ResourceKey::Cluster,
             Resource::Request(_) => return None,
         };
         Some(Self { action, layer, about })
     }
 }
 
-impl Known {
+impl VerdictCache {
     pub(super) fn of(
         &self,
         caller: &Caller,
         find: impl FnOnce(&Caller) -> Result<Principal, PolicyError>,
-    ) -> Result<Arc<KnownCaller>, Arc<PolicyError>> {
+    ) -> Result<Arc<CachedCaller>, Arc<PolicyError>> {
         self.0.get(caller, (), |caller, ()| {
             let principal = find(caller)?;
-            Ok(Arc::new(KnownCaller { principal, verdicts: Mutex::default() }))
+            Ok(Arc::new(CachedCaller { principal, verdicts: Mutex::default() }))
         })
     }
 }
 
-impl KnownCaller {
+impl CachedCaller {
     /// Returns the cached verdict, or evaluates and caches it.
     pub(super) fn verdict(
         &self,
-        key: Key,
+        key: VerdictKey,
         judge: impl FnOnce() -> Result<Verdict, PolicyError>,
     ) -> Result<Verdict, PolicyError> {
         if let Some(verdict) = self.verdicts.lock().get(&key) {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::JUDGE;
-use crate::history::{Answer, Call, Entry, Micros, Operation, Seen};
+use crate::history::{Answer, Call, Entry, FoundFiles, Micros, Operation};
 
 /// A lower bound that only grows, with the times of its changes.
 #[derive(Clone, Debug, Default)]
@@ -50,11 +50,11 @@ pub(super) struct Repository {
     pub(super) promised: u32,
 }
 
-pub(super) type Facts = BTreeMap<String, Repository>;
+pub(super) type Model = BTreeMap<String, Repository>;
 
 /// Builds the model from a history.
-pub(super) fn gather(entries: &[Entry]) -> Facts {
-    let mut facts = Facts::new();
+pub(super) fn gather(entries: &[Entry]) -> Model {
+    let mut facts = Model::new();
     let mut numbers: HashMap<&str, u32> = HashMap::new();
     for entry in entries {
         if let Entry::Push(push) = entry {
@@ -79,11 +79,13 @@ fn earlier(known: &mut Option<Micros>, at: Micros) {
     *known = Some(known.map_or(at, |known| known.min(at)));
 }
 
-fn take(operation: &Operation, numbers: &HashMap<&str, u32>, facts: &mut Facts) {
+fn take(operation: &Operation, numbers: &HashMap<&str, u32>, facts: &mut Model) {
     let (begun, ended) = (operation.span.begun, operation.span.ended);
     if let Answer::Found { complete: true, repositories, .. } = &operation.answer {
         for (name, seen) in repositories {
-            if let (Seen::Commit { number, .. }, Some(repository)) = (seen, facts.get_mut(name)) {
+            if let (FoundFiles::Commit { number, .. }, Some(repository)) =
+                (seen, facts.get_mut(name))
+            {
                 repository.found.raise(ended, *number);
             }
         }

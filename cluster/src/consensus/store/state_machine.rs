@@ -21,50 +21,51 @@ use crate::consensus::types::{
 use crate::shard_map::{Outcome, ShardMap};
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Held {
+pub(crate) struct SnapshotData {
     /// `None` if the log has not created the map yet.
     pub map: Option<ShardMap>,
 }
 
 /// The map, as shown to the rest of the node.
 #[derive(Clone, Debug)]
-pub(crate) struct Published {
+pub(crate) struct PublishedMap {
     /// Whether the log has created the map. Before that, `map` is empty.
     pub created: watch::Sender<bool>,
     pub map: watch::Sender<Arc<ShardMap>>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct State {
+struct AppliedState {
     applied: Option<LogId>,
     membership: Membership,
     map: Option<Arc<ShardMap>>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Machine {
+pub(crate) struct StateMachine {
     store: Store,
-    state: State,
+    state: AppliedState,
     /// The claimed values, which must match those in the log.
     cluster: Uuid,
     shards: u32,
-    published: Published,
+    published: PublishedMap,
 }
 
 /// Saves the state from when the builder was created.
 #[derive(Debug)]
 pub(crate) struct Builder {
     store: Store,
-    state: State,
+    state: AppliedState,
 }
 
-impl Machine {
+impl StateMachine {
     /// Restores the state from the newest snapshot.
     pub async fn open(store: Store, cluster: Uuid, shards: u32) -> Result<Self, StoreError> {
         let empty = Arc::new(ShardMap::new(cluster, shards));
         let published =
-            Published { created: watch::Sender::new(false), map: watch::Sender::new(empty) };
-        let mut machine = Self { store, state: State::default(), cluster, shards, published };
+            PublishedMap { created: watch::Sender::new(false), map: watch::Sender::new(empty) };
+        let mut machine =
+            Self { store, state: AppliedState::default(), cluster, shards, published };
         if let Some((meta, bytes)) = machine.store.snapshot().await? {
             machine.state = machine.state_of(&meta, &bytes)?;
             machine.publish();
@@ -74,21 +75,21 @@ impl Machine {
 
     /// Returns the last applied entry, the membership and the map.
     pub fn into_parts(self) -> (Option<LogId>, Membership, Option<Arc<ShardMap>>) {
-        let State { applied, membership, map } = self.state;
+        let AppliedState { applied, membership, map } = self.state;
         (applied, membership, map)
     }
 
-    pub fn published(&self) -> Published {
+    pub fn published(&self) -> PublishedMap {
         self.published.clone()
     }
 
-    fn state_of(&self, meta: &SnapshotMeta, bytes: &[u8]) -> Result<State, CodecError> {
-        let Held { map } = codec::decode(bytes, MAX_SNAPSHOT_BYTES)?;
+    fn state_of(&self, meta: &SnapshotMeta, bytes: &[u8]) -> Result<AppliedState, CodecError> {
+        let SnapshotData { map } = codec::decode(bytes, MAX_SNAPSHOT_BYTES)?;
         if let Some(map) = &map {
             self.check(map)?;
         }
         let (applied, membership) = (meta.last_log_id, meta.last_membership.clone());
-        Ok(State { applied, membership, map: map.map(Arc::new) })
+        Ok(AppliedState { applied, membership, map: map.map(Arc::new) })
     }
 
     /// Refuses a map of another cluster, or one that breaks an invariant.
@@ -173,7 +174,7 @@ impl Store {
     }
 }
 
-impl RaftStateMachine<Types> for Machine {
+impl RaftStateMachine<Types> for StateMachine {
     type SnapshotBuilder = Builder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, Membership), StorageError> {
@@ -238,7 +239,7 @@ impl RaftSnapshotBuilder<Types> for Builder {
 
 impl Builder {
     async fn build(&self) -> Result<Snapshot<Types>, StoreError> {
-        let held = Held { map: self.state.map.as_deref().cloned() };
+        let held = SnapshotData { map: self.state.map.as_deref().cloned() };
         let bytes = codec::encode(&held, MAX_SNAPSHOT_BYTES)?;
         let index = self.state.applied.index().unwrap_or_default();
         let meta = SnapshotMeta {

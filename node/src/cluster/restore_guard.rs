@@ -24,10 +24,10 @@ pub async fn wait_for_restore(
 ) -> Result<(), StartError> {
     let (mut known, mut cold_answers) = (None, false);
     loop {
-        let lacks = lacks(cold, config, &mut known).await;
+        let lacks = missing_cluster(cold, config, &mut known).await;
         let answered = !matches!(lacks, Err(StartError::Cold(_)));
         if answered && !cold_answers {
-            starting.goes_on();
+            starting.stop_waiting();
         }
         cold_answers = answered;
         let waits_for = match lacks {
@@ -51,7 +51,7 @@ pub async fn wait_for_restore(
 
 /// Returns the cluster whose data cold storage should have and lacks. `known` caches the answer of
 /// the database.
-async fn lacks(
+async fn missing_cluster(
     cold: &ColdStorage,
     config: &Config,
     known: &mut Option<Uuid>,

@@ -17,15 +17,15 @@ const HEALTH_TIMEOUT: Duration = Duration::from_secs(5);
 const STOP_GRACE: Duration = Duration::from_secs(5);
 
 pub async fn healthcheck(args: &ConfigArgs) -> Result<Exit, CommandError> {
-    let (facts, _) = match running(args)? {
+    let (facts, _) = match running_server(args)? {
         Ok(found) => found,
         Err(reason) => return Ok(not_ready(&reason)),
     };
     let url = match &facts.operations {
-        Some(address) => format!("http://{}", from_here(address)?),
+        Some(address) => format!("http://{}", local_address(address)?),
         None => api(&facts)?,
     };
-    match ask(Method::GET, &format!("{url}/readyz"), HEALTH_TIMEOUT).await {
+    match send(Method::GET, &format!("{url}/readyz"), HEALTH_TIMEOUT).await {
         Ok(response) if response.status().is_success() => Ok(Exit::Success),
         Ok(response) => {
             let problem = response.json::<ProblemBody>().await;
@@ -42,16 +42,18 @@ fn not_ready(reason: &str) -> Exit {
 
 /// Stops the server, and returns when it has no work left.
 pub async fn stop(args: &ConfigArgs) -> Result<Exit, CommandError> {
-    let (facts, limit) = running(args)?.map_err(CommandError::Other)?;
+    let (facts, limit) = running_server(args)?.map_err(CommandError::Other)?;
     let url = format!("{}/internal/shutdown", api(&facts)?);
-    let response = ask(Method::POST, &url, limit + STOP_GRACE).await;
+    let response = send(Method::POST, &url, limit + STOP_GRACE).await;
     let response = response.and_then(Response::error_for_status);
     response.map_err(|error| CommandError::Other(format!("the server does not stop: {error}")))?;
     Ok(Exit::Success)
 }
 
 /// Returns the data folder's server and its shutdown timeout. The inner error says why there is no server.
-fn running(args: &ConfigArgs) -> Result<Result<(ServerFacts, Duration), String>, CommandError> {
+fn running_server(
+    args: &ConfigArgs,
+) -> Result<Result<(ServerFacts, Duration), String>, CommandError> {
     let config = config::load(args.config.as_deref(), &args.values())?.config;
     let file = config.data.join(SERVER_FILE);
     let found = std::fs::read(&file).ok().and_then(|text| serde_json::from_slice(&text).ok());
@@ -66,7 +68,7 @@ fn running(args: &ConfigArgs) -> Result<Result<(ServerFacts, Duration), String>,
 }
 
 /// Replaces an unspecified listen address with loopback.
-fn from_here(address: &str) -> Result<SocketAddr, CommandError> {
+fn local_address(address: &str) -> Result<SocketAddr, CommandError> {
     let mut address: SocketAddr = address.parse().map_err(|_| {
         CommandError::Other(format!("{SERVER_FILE} has {address:?} where an address should be"))
     })?;
@@ -81,10 +83,10 @@ fn from_here(address: &str) -> Result<SocketAddr, CommandError> {
 
 fn api(facts: &ServerFacts) -> Result<String, CommandError> {
     let scheme = facts.url.split_once("://").map_or("http", |(scheme, _)| scheme);
-    Ok(format!("{scheme}://{}", from_here(&facts.address)?))
+    Ok(format!("{scheme}://{}", local_address(&facts.address)?))
 }
 
-async fn ask(method: Method, url: &str, limit: Duration) -> reqwest::Result<Response> {
+async fn send(method: Method, url: &str, limit: Duration) -> reqwest::Result<Response> {
     let client = Client::builder()
         .no_proxy()
         .timeout(limit)
@@ -102,11 +104,11 @@ mod tests {
     #[test]
     fn a_server_on_all_addresses_is_reached_by_loopback() {
         let found =
-            ["0.0.0.0:8080", "[::]:8080", "10.1.2.3:1"].map(|text| from_here(text).unwrap());
+            ["0.0.0.0:8080", "[::]:8080", "10.1.2.3:1"].map(|text| local_address(text).unwrap());
         assert_eq!(
             found.map(|one| one.to_string()),
             ["127.0.0.1:8080", "[::1]:8080", "10.1.2.3:1"]
         );
-        assert!(from_here("nowhere").is_err());
+        assert!(local_address("nowhere").is_err());
     }
 }

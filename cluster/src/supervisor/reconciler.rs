@@ -12,11 +12,11 @@ use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until};
 
 use super::activity::Activity;
-use super::follow::{Holding, Step, closing_steps, next_steps};
 use super::proposals::Proposals;
 use super::sizes::Sizes;
+use super::steps::{LocalShards, Step, closing_steps, next_steps};
 use super::view::PeersView;
-use super::{Held, HostError, MembershipApi, ShardHost};
+use super::{HostError, HostedShard, MembershipApi, ShardHost};
 use crate::name::{Epoch, ShardId};
 use crate::router::Router;
 use crate::shard_map::{Command, Refusal, ShardMap};
@@ -47,7 +47,7 @@ pub(super) struct Limits {
     pub tick: Duration,
 }
 
-pub(super) struct Follower {
+pub(super) struct Reconciler {
     pub host: Arc<dyn ShardHost>,
     pub router: Arc<Router>,
     pub membership: Arc<dyn MembershipApi>,
@@ -71,7 +71,7 @@ enum StepError {
 
 /// State that is kept between two passes.
 #[derive(Default)]
-struct Memory {
+struct ReconcilerState {
     handed_over: BTreeMap<ShardId, Epoch>,
     copied: BTreeMap<ShardId, Epoch>,
     busy: BTreeMap<ShardId, Step>,
@@ -88,9 +88,9 @@ struct Retry {
     at: Instant,
 }
 
-impl Follower {
+impl Reconciler {
     pub async fn run(mut self) {
-        let mut memory = Memory::default();
+        let mut memory = ReconcilerState::default();
         let mut tasks: JoinSet<Finished> = JoinSet::new();
         let mut maps = self.router.watch();
         loop {
@@ -106,14 +106,19 @@ impl Follower {
         }
     }
 
-    fn wake_at(&self, memory: &Memory) -> Instant {
+    fn wake_at(&self, memory: &ReconcilerState) -> Instant {
         let now = Instant::now();
         let retries = memory.retries.values().map(|retry| retry.at).filter(|at| *at > now);
         retries.chain([now + self.limits.tick]).min().unwrap_or(now + self.limits.tick)
     }
 
-    fn start_steps(&self, map: &ShardMap, memory: &mut Memory, tasks: &mut JoinSet<Finished>) {
-        let held: BTreeMap<ShardId, Held> =
+    fn start_steps(
+        &self,
+        map: &ShardMap,
+        memory: &mut ReconcilerState,
+        tasks: &mut JoinSet<Finished>,
+    ) {
+        let held: BTreeMap<ShardId, HostedShard> =
             self.host.held().into_iter().map(|held| (held.shard, held)).collect();
         memory.learn(map, &held, self.membership.peers());
         let me = self.router.me();
@@ -129,12 +134,12 @@ impl Follower {
             })
         });
         let holding =
-            Holding { held: &held, handed_over: &memory.handed_over, copied: &memory.copied };
+            LocalShards { held: &held, handed_over: &memory.handed_over, copied: &memory.copied };
         let mut steps = match *self.mode.borrow() {
             Mode::Follow => next_steps(map, me, holding),
             Mode::Close => closing_steps(map, me, holding),
         };
-        steps.retain(|shard, step| self.makes_sense(map, *shard, *step));
+        steps.retain(|shard, step| self.is_useful(map, *shard, *step));
         for shard in memory.retries.keys().copied().collect::<Vec<_>>() {
             if !steps.contains_key(&shard) && !memory.busy.contains_key(&shard) {
                 memory.retries.remove(&shard);
@@ -156,7 +161,7 @@ impl Follower {
 
     /// Returns whether a step is useful now. Handing over waits while the next owner is down; the leader will choose
     /// another.
-    fn makes_sense(&self, map: &ShardMap, shard: ShardId, step: Step) -> bool {
+    fn is_useful(&self, map: &ShardMap, shard: ShardId, step: Step) -> bool {
         match step {
             Step::HandOver(_) | Step::EndMove(_) => {
                 let to = map.shard(shard).and_then(|shard| shard.moving_to.as_ref());
@@ -178,7 +183,7 @@ impl Follower {
         step: Step,
     ) -> impl Future<Output = Finished> + Send + use<> {
         let (host, proposals) = (Arc::clone(&self.host), Arc::clone(&self.proposals));
-        tracing::debug!(%shard, ?step, map = map.version(), "a shard changes hands");
+        tracing::debug!(%shard, ?step, map = map.version(), "a shard changes its owner");
         async move {
             let result = match step {
                 Step::Activate(epoch) => host.activate(shard, epoch).await.map_err(Into::into),
@@ -186,14 +191,18 @@ impl Follower {
                 Step::HandOver(_) => host.hand_over(shard).await.map_err(Into::into),
                 Step::Release => host.release(shard, false).await.map_err(Into::into),
                 Step::Close => host.release(shard, true).await.map_err(Into::into),
-                Step::TellCopied(seen) => tell(&proposals, Command::Copied { shard, seen }).await,
-                Step::EndMove(seen) => tell(&proposals, Command::EndMove { shard, seen }).await,
+                Step::TellCopied(seen) => {
+                    propose_progress(&proposals, Command::Copied { shard, seen }).await
+                }
+                Step::EndMove(seen) => {
+                    propose_progress(&proposals, Command::EndMove { shard, seen }).await
+                }
             };
             (shard, step, result)
         }
     }
 
-    fn finish(&self, finished: Result<(Id, Finished), JoinError>, memory: &mut Memory) {
+    fn finish(&self, finished: Result<(Id, Finished), JoinError>, memory: &mut ReconcilerState) {
         let (shard, step, result) = match finished {
             Ok((id, finished)) => {
                 memory.running.remove(&id);
@@ -226,7 +235,7 @@ impl Follower {
 }
 
 /// Proposes the progress of a move.
-async fn tell(proposals: &Proposals, command: Command) -> Result<(), StepError> {
+async fn propose_progress(proposals: &Proposals, command: Command) -> Result<(), StepError> {
     let outcome = proposals.propose(&command, PROPOSE_DEADLINE).await?;
     match outcome.first() {
         // The move has ended otherwise; the map shows how.
@@ -249,9 +258,14 @@ fn same_kind(one: Step, other: Step) -> bool {
     std::mem::discriminant(&one) == std::mem::discriminant(&other)
 }
 
-impl Memory {
+impl ReconcilerState {
     /// Updates sizes from the shards on disk and from other owners' reports.
-    fn learn(&mut self, map: &ShardMap, held: &BTreeMap<ShardId, Held>, peers: Arc<PeersView>) {
+    fn learn(
+        &mut self,
+        map: &ShardMap,
+        held: &BTreeMap<ShardId, HostedShard>,
+        peers: Arc<PeersView>,
+    ) {
         if !self.seen.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, &peers)) {
             self.sizes.learn(map, &peers);
             self.seen = Some(peers);

@@ -1,0 +1,21 @@
+//! Former public names. Each module re-exports its namesake here, so that the former paths still resolve.
+
+use crate::Kind;
+
+pub mod root {
+    pub use crate::{
+        ClientOptions as Access, ListedRepository as Listed, ResponseCache as Answers,
+        Visibility as ShownTo,
+    };
+}
+
+pub mod webhook {
+    pub use crate::webhook::verify_signature as is_genuine;
+}
+
+#[doc(hidden)]
+impl Kind {
+    pub fn tells_readers(self) -> bool {
+        self.reveals_readers()
+    }
+}
