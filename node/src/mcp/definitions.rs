@@ -60,7 +60,8 @@ impl Names {
             rows::selected(result, context, |_, range| by_line.contains_key(&range.start.line))?;
         for row in &mut group.rows {
             let symbol = row.line.and_then(|line| by_line.get(&line));
-            row.scope = symbol.and_then(|symbol| container_heading(symbol, &row.text));
+            row.scope =
+                symbol.and_then(|symbol| container_heading(symbol, &result.path, &row.text));
         }
         Some(group)
     }
@@ -72,10 +73,11 @@ fn is_named(symbol: &Symbol, name: &str) -> bool {
     before.is_some_and(|before| before.is_empty() || before.ends_with(['.', ':', '\\']))
 }
 
-/// Returns `in Type`, unless the definition's line names the type.
-fn container_heading(symbol: &Symbol, line: &str) -> Option<String> {
+/// Returns `in Type`, unless the definition's line or its file names the type.
+fn container_heading(symbol: &Symbol, path: &str, line: &str) -> Option<String> {
     let container = symbol.container.as_ref().filter(|container| !line.contains(*container))?;
-    Some(format!("in {}", one_line(container)))
+    let stem = path.rsplit('/').next().and_then(|name| name.split('.').next());
+    (stem != Some(container.as_str())).then(|| format!("in {}", one_line(container)))
 }
 
 /// Finds the definitions of names that are separated by commas. If there are none, it tries the names without their
@@ -167,6 +169,7 @@ fn any_of(terms: impl Iterator<Item = String>) -> String {
 /// Returns the lines of definitions, without blank lines and common indentation.
 pub fn bodies<'a>(
     source: &Source,
+    path: &str,
     symbols: impl Iterator<Item = &'a Symbol>,
     context: u64,
 ) -> Vec<Row> {
@@ -181,7 +184,8 @@ pub fn bodies<'a>(
         let numbered = numbers.into_iter().filter_map(|line| Some((line, text(line)?)));
         let numbered: Vec<_> = numbered.filter(|(_, text)| !text.trim().is_empty()).collect();
         let indent = indentation(numbered.iter().map(|(_, text)| *text));
-        let scope = container_heading(symbol, text(symbol.range.start.line).unwrap_or_default());
+        let scope =
+            container_heading(symbol, path, text(symbol.range.start.line).unwrap_or_default());
         let body = numbered
             .into_iter()
             .flat_map(|(line, text)| pieces(line as usize, text.get(indent..).unwrap_or(text)));

@@ -1,6 +1,6 @@
 //! Writes results into an answer, from a cursor on and until the answer is full.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
@@ -20,6 +20,8 @@ const FEW_FILES: usize = 3;
 const FEW_MATCHES: usize = 10;
 const MANY_MATCHES: usize = 30;
 const GENERATED_MATCHES: usize = 2;
+/// This many matching lines fit into an answer of the default size, so only files with very many are shortened.
+const FEW_LINES: u64 = 100;
 /// The best results of `search`, whose lines get the names of their functions.
 const FILES_WITH_SCOPES: usize = 3;
 
@@ -58,7 +60,8 @@ impl View {
                 let Some(source) = sources.read(api, result, answer).await else {
                     return Some(signatures);
                 };
-                let rows = definitions::bodies(&source, names.symbols(result), context);
+                let rows =
+                    definitions::bodies(&source, &result.path, names.symbols(result), context);
                 Some(Group { rows, ..signatures })
             }
             Self::Paths => Some(rows::path(result)),
@@ -116,9 +119,12 @@ pub async fn write(
             continue;
         }
         let group = view.group(api, (&result, section, context), &mut sources, &mut answer).await;
-        let cap = view.cap(section, results.few);
-        // A cursor into a result counts its rows, so their number and order must not change either.
         let length = group.as_ref().map(|group| group.rows.len());
+        let hides_nothing = section == Section::Main
+            && results.lines.is_some_and(|lines| lines <= FEW_LINES)
+            && length.is_some_and(|length| length <= MANY_MATCHES);
+        let cap = view.cap(section, results.few).filter(|_| !hides_nothing);
+        // A cursor into a result counts its rows, so their number and order must not change either.
         let within = digest.with(&[&format!("{length:?} {cap:?}")]);
         let cursor = |rows, is_for_one_file| Cursor {
             results: position,
@@ -144,8 +150,9 @@ pub async fn write(
             && rows.iter().any(|row| row.line.is_some())
             && let Some(source) = sources.read(api, &result, &mut answer).await
         {
+            let shown: HashSet<u32> = rows.iter().filter_map(|row| row.line).collect();
             for row in &mut rows {
-                row.scope = row.line.and_then(|line| source.scope(line));
+                row.scope = row.line.and_then(|line| source.scope(line, &shown));
             }
         }
         if let Some(path) = prefix.as_ref().and_then(|prefix| title.strip_prefix(prefix)) {

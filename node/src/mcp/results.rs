@@ -117,6 +117,8 @@ pub struct Results {
     pub total: Count,
     /// Number of results, if the first page has them all.
     pub few: Option<usize>,
+    /// Number of matching lines, if the first page has them all.
+    pub lines: Option<u64>,
     queues: VecDeque<Queue>,
     gaps: Gaps,
 }
@@ -131,6 +133,7 @@ impl Results {
             content: page.content,
             total: if are_symbols { found.stats.match_count } else { found.stats.document_count },
             few: found.next_cursor.is_none().then_some(found.results.len()),
+            lines: found.next_cursor.is_none().then_some(found.stats.line_count.value),
             queues: VecDeque::new(),
             gaps: Gaps::of_first_page(api, &page, answer).await,
         };

@@ -1,5 +1,6 @@
 //! Reads the files of results and finds the extents of their definitions, which a search does not return.
 
+use std::collections::HashSet;
 use std::ops::RangeInclusive;
 
 use aeterna_index::languages::Language;
@@ -60,15 +61,18 @@ impl Source {
     }
 
     /// Returns the heading for a line, such as `in Parser.next 40-62`: the innermost function around it, or else the
-    /// innermost type or constant. The line with a definition's own name needs none.
-    pub fn scope(&self, line: u32) -> Option<String> {
+    /// innermost type or constant. None is needed if all lines from its name to this line are shown.
+    pub fn scope(&self, line: u32, shown: &HashSet<u32>) -> Option<String> {
         let encloses = |one: &&Definition| {
             one.extent.contains(&line) && one.extent.start() < one.extent.end() && !is_module(one)
         };
         let around = self.definitions.iter().filter(encloses);
         let inner = around
-            .min_by_key(|one| (!one.kind.is_callable(), one.extent.end() - one.extent.start()))
-            .filter(|inner| inner.line != line)?;
+            .min_by_key(|one| (!one.kind.is_callable(), one.extent.end() - one.extent.start()))?;
+        let mut between = inner.line.min(line)..=inner.line.max(line);
+        if between.all(|other| shown.contains(&other)) {
+            return None;
+        }
         let outer = inner.container.and_then(|index| self.definitions.get(index));
         let outer = outer.filter(|outer| !is_module(outer));
         let outer = outer.map_or(String::new(), |outer| format!("{}.", outer.name));
@@ -136,7 +140,7 @@ mod tests {
         let text =
             "use a;\nstruct A {\n    x: u8,\n}\nimpl A {\n    fn b() {\n        c();\n    }\n}\n";
         let source = Source::parse(Language::from_name("Rust").unwrap(), text.to_owned()).unwrap();
-        let scopes = [1, 3, 6, 7].map(|line| source.scope(line));
+        let scopes = [1, 3, 6, 7].map(|line| source.scope(line, &HashSet::from([line])));
         let scopes = scopes.each_ref().map(Option::as_deref);
         assert_eq!(scopes, [None, Some("in A 2-4"), None, Some("in A.b 6-8")]);
     }
