@@ -11,7 +11,7 @@ use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Extension, Router};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rmcp::transport::streamable_http_server::session::never::NeverSessionManager;
 use rmcp::transport::{StreamableHttpServerConfig, StreamableHttpService};
 use tracing::{Instrument, Span};
@@ -27,6 +27,8 @@ use crate::telemetry::request::{Ids, answering, current};
 
 /// Limit on the plain-text errors of the MCP library, in bytes.
 const MAX_ERROR: usize = 4 << 10;
+/// The router does not decode the fixed segments of a path, such as `not-indexed`.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
 
 /// Returns the route `/mcp`, whose tools call the routes of `api`.
 pub fn routes(api: Router<Arc<AppState>>, state: &Arc<AppState>) -> Router<Arc<AppState>> {
@@ -105,7 +107,7 @@ impl Api for CallerApi {
 }
 
 fn uri(call: &Call) -> String {
-    let escaped = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
+    let escaped = |text: &str| utf8_percent_encode(text, ESCAPED).to_string();
     let path = call.segments().into_iter().map(|segment| format!("/{}", escaped(segment)));
     let parameters = call.parameters();
     let parameters: Vec<String> =

@@ -12,9 +12,7 @@ use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
 use super::definitions::{Names, exact_query};
 use super::listing::{View, describe, write};
-use super::query::{
-    filtered, is_word_character, repository_qualifiers, restricted, split_name, word,
-};
+use super::query::{filtered, is_word_character, repository_qualifiers, split_name, word};
 use super::results::{Content, Page, Results, sample};
 use super::rows;
 use crate::api::search::{Chunk, Range, SearchResult};
@@ -61,9 +59,8 @@ pub async fn references(
         Some(qualifier) => Some(classify(api, (typed, &name), qualifier, &page.query).await?),
         None => None,
     };
-    if let (Some(Qualifier::Type(name_of_type)), Some(mention)) = (&qualifier, mention)
-        && let Some(others) = restricted(&filtered(&any_use, filter)?, &format!("-{mention}"))
-    {
+    if let (Some(Qualifier::Type(name_of_type)), Some(mention)) = (&qualifier, mention) {
+        let others = page.query.replacen(&mention, &format!("-{mention}"), 1);
         let files = sample(api, &others, 1).await?.stats.document_count;
         if files.value > 0 {
             let files = describe(files);
