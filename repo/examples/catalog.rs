@@ -13,9 +13,7 @@ use sqlx::postgres::PgPool;
 use tempfile::TempDir;
 use uuid::Uuid;
 
-/// Number of repositories. One in ten thousand has failed.
 const REPOSITORIES: i64 = 1_000_000;
-/// Times that each operation is measured.
 const TIMES: u128 = 300;
 const LIMIT: u32 = 100;
 
@@ -67,7 +65,7 @@ async fn main() {
     start(&url).await;
 }
 
-/// Starts a server with all of them. They are archived, so that it has nothing to fetch.
+/// Starts a server. The repositories are archived, so that it has nothing to fetch.
 async fn start(url: &str) {
     let pool = PgPool::connect(url).await.unwrap();
     for statement in ["UPDATE codesearch_repositories SET state = 'archived'", "VACUUM ANALYZE"] {
@@ -87,7 +85,7 @@ async fn start(url: &str) {
     manager.shutdown().await;
 }
 
-/// Writes the repositories, as indexed ones are.
+/// Inserts the rows of indexed repositories.
 async fn fill(url: &str) {
     let pool = PgPool::connect(url).await.unwrap();
     for statement in [
@@ -104,7 +102,7 @@ async fn fill(url: &str) {
     ] {
         sqlx::query(statement).bind(REPOSITORIES).execute(&pool).await.unwrap();
     }
-    // As the server does by itself after a while.
+    // Autovacuum would do this after a while.
     sqlx::query("VACUUM ANALYZE").execute(&pool).await.unwrap();
     pool.close().await;
 }

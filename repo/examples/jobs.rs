@@ -56,7 +56,7 @@ async fn main() {
     manager.shutdown().await;
 }
 
-/// Writes repositories that are all to be removed now.
+/// Inserts repositories that each have a due removal job.
 async fn fill(url: &str) {
     let pool = PgPool::connect(url).await.unwrap();
     for (tenant, jobs) in TENANTS {

@@ -8,7 +8,7 @@ use std::error::Error;
 use std::sync::Arc;
 
 use aeterna_index::search::{SearchRequest, SearchResponse};
-use aeterna_repo::{AddRepository, DEFAULT_TENANT, ManagerConfig, RepoManager, Repository, State};
+use aeterna_repo::{DEFAULT_TENANT, ManagerConfig, NewUrl, RepoManager, Repository, State};
 
 const DEFAULT_QUERY: &str = "fn main";
 
@@ -30,9 +30,8 @@ async fn index_and_search(
     url: String,
     query: String,
 ) -> Result<(), Box<dyn Error>> {
-    let tenant = DEFAULT_TENANT.to_owned();
-    let added =
-        manager.add(AddRepository { tenant, url, name: None, branches: Vec::new() }).await?;
+    let operations = manager.for_tenant(DEFAULT_TENANT);
+    let added = operations.add(NewUrl { url, name: None, branches: Vec::new() }).await?;
     println!("{} from {}", added.repository.name, added.repository.url);
     let repository = indexed(manager, &added.repository).await?;
     for revision in &repository.revisions {
@@ -47,12 +46,11 @@ async fn index_and_search(
     Ok(())
 }
 
-/// Follows a repository until it is ready, or has failed for good.
 async fn indexed(
     manager: &RepoManager,
     repository: &Repository,
 ) -> Result<Repository, Box<dyn Error>> {
-    let mut changes = manager.watch(repository.id).await?;
+    let mut changes = manager.for_tenant(&repository.tenant).watch(repository.id).await?;
     loop {
         let now = changes.borrow_and_update().clone();
         if let Some(progress) = now.progress {

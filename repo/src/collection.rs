@@ -7,19 +7,16 @@ use aeterna_index::RepositoryId;
 use aws_lc_rs::digest::{Context, SHA256};
 use uuid::Uuid;
 
-/// Collection of issues and pull requests.
 pub const ISSUES: &str = "issues";
-/// Collection of users and organisations.
 pub const ACCOUNTS: &str = "accounts";
 /// Separates the tenant from the collection. Names cannot contain this character.
 const SEPARATOR: char = '\u{1f}';
 
-/// Returns the tenant that repositories of a collection are stored with.
 pub fn collection(tenant: &str, name: &str) -> String {
     format!("{tenant}{SEPARATOR}{name}")
 }
 
-/// Returns the tenant without its collection. Credentials and policies are found by this name.
+/// Strips the collection. Credentials and policies are looked up by the result.
 pub fn tenant_of(tenant: &str) -> &str {
     tenant.split_once(SEPARATOR).map_or(tenant, |(tenant, _)| tenant)
 }

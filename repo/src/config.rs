@@ -9,6 +9,7 @@ use aeterna_index::ShardOptions;
 use uuid::Uuid;
 
 use crate::cold_storage::ColdStorage;
+use crate::defaults;
 use crate::disk::DiskProbe;
 
 #[derive(Clone, Debug)]
@@ -24,29 +25,23 @@ pub struct ManagerConfig {
     /// Number of shards of a new index; an existing index keeps its number.
     pub shards: u32,
     pub index: ShardOptions,
-    /// Repositories that are fetched or indexed at the same time.
     pub workers: usize,
     pub git: GitConfig,
     pub retry: RetryConfig,
-    /// Pause of indexing after the disk was full.
     pub disk_full_pause: Duration,
     /// Disk usage, in percent, at which fetching and indexing stop until space is free.
     pub disk_critical_percent: u64,
-    /// Interval of disk usage checks.
     pub disk_look_every: Duration,
     pub disk: DiskProbe,
     /// Interval at which remotes are polled for changes. `None`, the default, syncs only on request.
     pub sync_interval: Option<Duration>,
-    /// Maximum number of indexed revisions per repository.
     pub max_revisions: usize,
     /// Approximate number of tree entries in a batch. Revisions are listed in memory and applied to
     /// the index in batches.
     pub batch_entries: usize,
-    /// Events kept for each repository.
     pub max_events: u32,
     /// Receives the duration of each indexing, from the end of the fetch until the changes are searchable.
     pub indexed: Observer,
-    /// Maximum number of commits per repository that are read for last changes.
     pub history_commits: u64,
     /// Niceness of the threads that fetch, index, merge segments, and read symbols and last changes.
     pub background_nice: i32,
@@ -55,18 +50,15 @@ pub struct ManagerConfig {
     pub cluster: Option<ClusterShards>,
 }
 
-/// Configuration of a cluster node's shards.
 #[derive(Clone, Debug)]
 pub struct ClusterShards {
     pub cluster: Uuid,
     /// Number of shards in the cluster, fixed when the cluster is founded.
     pub shards: u32,
     pub cold: Arc<ColdStorage>,
-    /// Shards that are uploaded at the same time.
     pub uploads: usize,
     /// Delay after a failed upload, doubled after each further failure.
     pub upload_retry: Duration,
-    /// Maximum delay between two attempts to upload a shard.
     pub upload_retry_longest: Duration,
     /// Minimum interval between removals of unused objects of a shard. They follow an upload.
     pub garbage_every: Duration,
@@ -83,7 +75,6 @@ pub struct ClusterShards {
     pub list_every: Duration,
     /// Time without confirmation that a copy is up to date, after which it counts as stale.
     pub stale_after: Duration,
-    /// Copies that are checked or updated at the same time.
     pub follows: usize,
     /// Bytes of distinct contents, over all indexed revisions, that one part may hold. Larger
     /// repositories are split into parts, each in another shard.
@@ -104,11 +95,11 @@ impl ClusterShards {
             garbage_every: Duration::from_secs(3600),
             garbage_grace: Duration::from_secs(24 * 3600),
             mirrors_every: Duration::from_secs(6 * 3600),
-            follow_every: Duration::from_secs(1),
+            follow_every: Duration::from_millis(defaults::FOLLOW_EVERY_MS),
             list_every: Duration::from_secs(30),
             stale_after: Duration::from_secs(10),
             follows: 4,
-            part_bytes: 4 << 30,
+            part_bytes: defaults::PART_BYTES,
             jobs_every: Duration::from_secs(3),
         }
     }
@@ -122,41 +113,40 @@ impl ManagerConfig {
             base_path: data.join("repositories"),
             index_path: data.join("index"),
             database: DatabaseUrl::sqlite(&data.join("catalog.db")),
-            database_connections: 8,
-            shards: 16,
+            database_connections: defaults::DATABASE_CONNECTIONS,
+            shards: defaults::SHARDS,
             index: ShardOptions::default(),
-            workers: 2,
+            workers: defaults::WORKERS,
             git: GitConfig::default(),
             retry: RetryConfig::default(),
             disk_full_pause: Duration::from_secs(30),
-            disk_critical_percent: 98,
+            disk_critical_percent: defaults::DISK_CRITICAL_PERCENT,
             disk_look_every: Duration::from_secs(5),
             disk: DiskProbe::default(),
             sync_interval: None,
-            max_revisions: 10_000,
+            max_revisions: defaults::MAX_REVISIONS,
             batch_entries: 1_000_000,
             max_events: 500,
             indexed: Observer::default(),
-            history_commits: 2_000_000,
+            history_commits: defaults::HISTORY_COMMITS,
             background_nice: 15,
             cluster: None,
         }
     }
 }
 
-/// Callback for durations.
 #[derive(Clone, Default)]
 pub struct Observer(Option<Arc<dyn Fn(Duration) + Send + Sync>>);
 
 impl Observer {
-    /// `tell` must not block.
-    pub fn new(tell: impl Fn(Duration) + Send + Sync + 'static) -> Self {
-        Self(Some(Arc::new(tell)))
+    /// `callback` must not block.
+    pub fn new(callback: impl Fn(Duration) + Send + Sync + 'static) -> Self {
+        Self(Some(Arc::new(callback)))
     }
 
-    pub(crate) fn tell(&self, elapsed: Duration) {
-        if let Some(tell) = &self.0 {
-            tell(elapsed);
+    pub(crate) fn observe(&self, elapsed: Duration) {
+        if let Some(callback) = &self.0 {
+            callback(elapsed);
         }
     }
 }
@@ -195,7 +185,6 @@ impl DatabaseUrl {
         &self.replicas
     }
 
-    /// Reads the password file; `None` if none is configured.
     pub(crate) fn password(&self) -> io::Result<Option<String>> {
         let Some(path) = &self.password_file else { return Ok(None) };
         let text = std::fs::read_to_string(path).map_err(|error| {
@@ -242,7 +231,6 @@ impl std::fmt::Debug for DatabaseUrl {
     }
 }
 
-/// Permissions and limits for fetching.
 #[derive(Clone, Debug)]
 pub struct GitConfig {
     /// Whether plain paths and `file://` may be added. Users who may add them can read every
@@ -250,22 +238,18 @@ pub struct GitConfig {
     pub allow_local_paths: bool,
     /// Whether `http://` may be added. It neither encrypts nor authenticates.
     pub allow_http: bool,
-    /// Whether `http://` may be added if its host is a loopback address.
     pub allow_loopback_http: bool,
     pub ssh_program: PathBuf,
     /// Program that writes and reads git bundles.
     pub git_program: PathBuf,
-    /// Time limit for writing or reading a bundle.
     pub bundle_timeout: Duration,
     pub fetch_timeout: Duration,
     pub connect_timeout: Duration,
-    /// A fetch fails after receiving nothing for this long.
     pub stall_timeout: Duration,
     /// Maximum size of a mirror on disk, checked while receiving.
     pub max_repository_bytes: u64,
-    /// Maximum number of files listed per revision.
     pub max_files: usize,
-    /// Maximum size of a file that [`crate::RepoManager::file`] returns.
+    /// Maximum size of a file that [`crate::Operations::file`] returns.
     pub max_file_bytes: u64,
     /// Bytes of pack delta bases that each reading thread caches.
     pub delta_cache_bytes: usize,
@@ -280,12 +264,12 @@ impl Default for GitConfig {
             ssh_program: PathBuf::from("ssh"),
             git_program: PathBuf::from("git"),
             bundle_timeout: Duration::from_secs(3600),
-            fetch_timeout: Duration::from_secs(2 * 3600),
-            connect_timeout: Duration::from_secs(20),
-            stall_timeout: Duration::from_secs(60),
-            max_repository_bytes: 64 << 30,
-            max_files: 5_000_000,
-            max_file_bytes: 32 << 20,
+            fetch_timeout: Duration::from_secs(defaults::FETCH_TIMEOUT_SECONDS),
+            connect_timeout: Duration::from_secs(defaults::CONNECT_TIMEOUT_SECONDS),
+            stall_timeout: Duration::from_secs(defaults::STALL_TIMEOUT_SECONDS),
+            max_repository_bytes: defaults::MAX_REPOSITORY_BYTES,
+            max_files: defaults::MAX_FILES,
+            max_file_bytes: defaults::MAX_FILE_RESPONSE_BYTES,
             delta_cache_bytes: 48 << 20,
         }
     }
@@ -294,7 +278,6 @@ impl Default for GitConfig {
 /// Retries of failed jobs. The delay starts at `first` and doubles up to `longest`.
 #[derive(Clone, Debug)]
 pub struct RetryConfig {
-    /// Number of attempts, the first included.
     pub attempts: u32,
     pub first: Duration,
     pub longest: Duration,
@@ -302,7 +285,11 @@ pub struct RetryConfig {
 
 impl Default for RetryConfig {
     fn default() -> Self {
-        Self { attempts: 8, first: Duration::from_secs(5), longest: Duration::from_secs(1800) }
+        Self {
+            attempts: defaults::ATTEMPTS,
+            first: Duration::from_secs(5),
+            longest: Duration::from_secs(1800),
+        }
     }
 }
 

@@ -13,7 +13,6 @@ pub struct DiskSpace {
 }
 
 impl DiskSpace {
-    /// Returns the space of the file system that holds `folder`.
     pub fn of(folder: &Path) -> io::Result<Self> {
         let stats = rustix::fs::statvfs(folder)?;
         Ok(Self {
@@ -32,18 +31,18 @@ impl DiskSpace {
     }
 }
 
-type Look = dyn Fn(&Path) -> io::Result<DiskSpace> + Send + Sync;
+type Probe = dyn Fn(&Path) -> io::Result<DiskSpace> + Send + Sync;
 
 /// Source of disk usage, which tests replace.
 #[derive(Clone)]
-pub struct DiskProbe(Arc<Look>);
+pub struct DiskProbe(Arc<Probe>);
 
 impl DiskProbe {
-    pub fn new(look: impl Fn(&Path) -> io::Result<DiskSpace> + Send + Sync + 'static) -> Self {
-        Self(Arc::new(look))
+    pub fn new(measure: impl Fn(&Path) -> io::Result<DiskSpace> + Send + Sync + 'static) -> Self {
+        Self(Arc::new(measure))
     }
 
-    pub(crate) fn look(&self, folder: &Path) -> io::Result<DiskSpace> {
+    pub(crate) fn measure(&self, folder: &Path) -> io::Result<DiskSpace> {
         (self.0)(folder)
     }
 }
@@ -66,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn percents_are_of_what_this_process_may_use() {
+    fn used_percent_is_relative_to_usable_space() {
         let percent = |total, free| DiskSpace { total, free }.used_percent();
         assert_eq!((percent(0, 0), percent(100, 100), percent(1000, 49)), (0, 0, 95));
         assert_eq!((percent(100, 0), percent(u64::MAX, 0)), (100, 100));

@@ -21,15 +21,12 @@ pub enum ManagerError {
     Catalog(#[from] CatalogError),
     #[error(transparent)]
     Index(#[from] IndexError),
-    /// Cold storage failed, or reports that another node owns the shard.
     #[error(transparent)]
     Cold(#[from] ColdError),
-    /// The node already holds the shard under a later epoch than requested.
     #[error(
         "shard {shard} is held under epoch {held} already, later than {asked}; follow the newest shard map"
     )]
     StaleEpoch { shard: u32, asked: u64, held: u64 },
-    /// Only cluster nodes activate and release shards.
     #[error("the node is not part of a cluster; it holds every shard")]
     NoCluster,
     #[error("{name:?} is not a repository name: {reason}; use a name such as owner/name")]
@@ -43,20 +40,17 @@ pub enum ManagerError {
         "{url} is already added as a repository that you may not find; ask an administrator for access"
     )]
     UrlTaken { url: String },
-    /// The repository exists, but its indexed branches differ from the requested ones.
     #[error("{name} is already indexed with {branches}; `repo set --branch` changes that")]
     OtherBranches {
         name: String,
         /// Its globs, or the words `the default branch`.
         branches: String,
     },
-    /// The repository exists under another name.
     #[error("{url} is already indexed as {name}; `repo set --name` changes that")]
     OtherName { url: String, name: String },
     #[error("{name} has its name from its forge; rename it there")]
     NamedByForge { name: String },
-    /// No repository of the tenant has this id, name or URL.
-    #[error("no repository `{}`", named(what))]
+    #[error("no repository `{}`", display_name(what))]
     NotFound { what: String },
     /// The mirror lacks commits that a part of the repository needs.
     #[error(
@@ -66,21 +60,16 @@ pub enum ManagerError {
     PartBehind {
         /// Number of the part, from 1.
         part: u32,
-        /// Number of parts.
         of: u32,
     },
-    /// The repository has no mirror yet.
     #[error("{name} is not cloned yet ({state}); wait until it is ready")]
     NotCloned { name: String, state: crate::State },
-    /// The shard's new owner has not restored the mirror yet.
     #[error(
         "the git mirror of {name} is still being restored; searches go on, and its files can be read soon"
     )]
     MirrorPending { name: String },
-    /// The repository is in cold storage only.
     #[error("{name} is archived; restore it with `aeterna repo restore {name}`")]
     Archived { name: String },
-    /// No cold storage for archives is configured or usable.
     #[error("there is no cold storage for archives; the log of the start says why")]
     NoColdStorage,
     /// The revision is neither an indexed branch or tag nor the commit of one.
@@ -95,26 +84,16 @@ pub enum ManagerError {
     PathOutsideRepository { path: String },
     #[error("{path:?} does not exist in {repository} at {revision}")]
     PathNotFound { repository: String, revision: String, path: String },
-    /// The path is a folder or a submodule.
     #[error("{path:?} is {found}, not a file")]
     NotAFile { path: String, found: &'static str },
     #[error("{path:?} is {found}, not a folder")]
     NotAFolder { path: String, found: &'static str },
-    /// The file exceeds the limit for one response.
     #[error("{path:?} has {size} bytes, more than the limit of {limit}; read it with git")]
     FileTooLarge { path: String, size: u64, limit: u64 },
-    /// The cursor belongs to another list.
     #[error("the cursor does not belong to this list; start again without it")]
     InvalidCursor,
-    /// A file or folder of the manager could not be used.
     #[error("{action} {path}: {source}")]
-    Io {
-        /// Failed action, such as `cannot create`.
-        action: &'static str,
-        path: PathBuf,
-        source: std::io::Error,
-    },
-    /// Fetching and indexing wait for disk space.
+    Io { action: &'static str, path: PathBuf, source: std::io::Error },
     #[error(
         "the disk of {folder} is {percent} % full, and the limit is {limit} %: fetching and indexing \
          wait until there is room; searches go on"
@@ -128,10 +107,9 @@ pub enum ManagerError {
     /// The job was cancelled because the repository was removed or the node stops.
     #[error("the work on {0} was stopped")]
     Cancelled(RepositoryId),
-    /// The catalog did not answer a moment ago. Further requests fail at once for a while.
+    /// The catalog has just failed to answer, so requests fail at once for a while.
     #[error("the catalog does not answer; the log says why")]
     CatalogAway,
-    /// A task of the manager ended unexpectedly.
     #[error("{0} failed; restart the node, and report this with its log")]
     Internal(String),
     #[error("the node is shutting down; ask again when it is back")]
@@ -193,7 +171,6 @@ impl ManagerError {
         }
     }
 
-    /// Whether another node owns the shard now.
     pub fn is_fenced(&self) -> bool {
         match self {
             Self::Catalog(error) => error.is_fenced(),
@@ -220,7 +197,6 @@ impl ManagerError {
         is_taken || self.is_permanent()
     }
 
-    /// Whether a later attempt cannot succeed.
     pub fn is_permanent(&self) -> bool {
         match self {
             Self::Git(error) => error.is_permanent(),
@@ -235,14 +211,13 @@ impl ManagerError {
 
 /// Returns the requested name, URL without its password, or id in its usual form. The text is the
 /// same for missing and for hidden repositories, so that it does not reveal the latter.
-fn named(what: &str) -> String {
+fn display_name(what: &str) -> String {
     match Uuid::parse_str(what) {
         Ok(id) => id.to_string(),
         Err(_) => mask_password(what).chars().take(200).collect(),
     }
 }
 
-/// Whether the error is a full disk or an exceeded quota.
 pub fn is_disk_full(error: &std::io::Error) -> bool {
     matches!(error.kind(), std::io::ErrorKind::StorageFull | std::io::ErrorKind::QuotaExceeded)
 }

@@ -7,31 +7,30 @@ use std::path::{Path, PathBuf};
 use aeterna_index::RepositoryId;
 use uuid::Uuid;
 
-/// Prefix of folders with unfinished work. The id of a repository or a random id follows.
-const TEMPORARY: &str = "tmp-";
+const TEMPORARY_PREFIX: &str = "tmp-";
 /// Every mirror has some of these entries, even one that is partly written or partly removed.
-const OF_GIT: [&str; 5] = ["objects", "packed-refs", "HEAD", "config", "refs"];
+const GIT_ENTRIES: [&str; 5] = ["objects", "packed-refs", "HEAD", "config", "refs"];
 /// Entries that unfinished work may have instead.
-const BESIDE: [&str; 4] = ["shallow", "tips", "tips-before", "bundle"];
+const WORK_ENTRIES: [&str; 4] = ["shallow", "tips", "tips-before", "bundle"];
 /// `git init` creates these entries; a mirror never has them.
-const OF_OTHERS: [&str; 2] = ["description", "hooks"];
+const FOREIGN_ENTRIES: [&str; 2] = ["description", "hooks"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Own {
+pub(crate) enum ManagedFolder {
     Mirror(RepositoryId),
     Temporary,
 }
 
 /// Whether `folder` contains mirrors or unfinished work of this program.
 pub fn has_mirrors(folder: &Path) -> io::Result<bool> {
-    Ok(!in_folder(folder)?.is_empty())
+    Ok(!managed_folders(folder)?.is_empty())
 }
 
-pub(crate) fn in_folder(folder: &Path) -> io::Result<Vec<(PathBuf, Own)>> {
+pub(crate) fn managed_folders(folder: &Path) -> io::Result<Vec<(PathBuf, ManagedFolder)>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
-        if let Some(own) = own(&path) {
+        if let Some(own) = classify(&path) {
             found.push((path, own));
         }
     }
@@ -39,9 +38,9 @@ pub(crate) fn in_folder(folder: &Path) -> io::Result<Vec<(PathBuf, Own)>> {
 }
 
 /// Checks both name and contents, because other programs may use such names too.
-fn own(path: &Path) -> Option<Own> {
+fn classify(path: &Path) -> Option<ManagedFolder> {
     let name = path.file_name()?.to_str()?;
-    let temporary = name.strip_prefix(TEMPORARY);
+    let temporary = name.strip_prefix(TEMPORARY_PREFIX);
     let text = temporary.map_or(name, |rest| rest.split('.').next().unwrap_or(rest));
     // Only the hyphenated form is written here. Other forms, such as 32 digits, may be checksums.
     let id = Uuid::parse_str(text).ok().filter(|id| id.to_string() == text)?;
@@ -49,13 +48,15 @@ fn own(path: &Path) -> Option<Own> {
     let names: Vec<String> =
         entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
     let has = |known: &[&str]| names.iter().any(|name| known.contains(&name.as_str()));
-    let is_beside = |name: &String| {
-        BESIDE.contains(&name.as_str()) || name.ends_with(".bundle") || name.ends_with(".idx")
+    let is_work_entry = |name: &String| {
+        WORK_ENTRIES.contains(&name.as_str()) || name.ends_with(".bundle") || name.ends_with(".idx")
     };
-    let is_git = has(&OF_GIT) || names.iter().all(is_beside);
+    let is_git = has(&GIT_ENTRIES) || names.iter().all(is_work_entry);
     match temporary {
-        Some(_) => is_git.then_some(Own::Temporary),
-        None => (is_git && !has(&OF_OTHERS)).then_some(Own::Mirror(RepositoryId(id))),
+        Some(_) => is_git.then_some(ManagedFolder::Temporary),
+        None => {
+            (is_git && !has(&FOREIGN_ENTRIES)).then_some(ManagedFolder::Mirror(RepositoryId(id)))
+        }
     }
 }
 
@@ -70,7 +71,7 @@ mod tests {
         let id = "01a2a084-a235-7771-ae9b-dec930bd743d";
         let make = |name: &str, content: &str| {
             fs::create_dir_all(base.path().join(name).join(content)).unwrap();
-            own(&base.path().join(name))
+            classify(&base.path().join(name))
         };
         for (name, content) in [
             ("tmp-draft", ""),
@@ -87,9 +88,9 @@ mod tests {
         assert!(!has_mirrors(base.path()).unwrap());
 
         let other = "01a2a084-ccc1-70c4-9578-05e8ac429b2f";
-        assert!(matches!(make(other, "objects/pack"), Some(Own::Mirror(_))));
+        assert!(matches!(make(other, "objects/pack"), Some(ManagedFolder::Mirror(_))));
         for name in [format!("tmp-{other}"), format!("tmp-{other}.bundle")] {
-            assert_eq!(make(&name, "packed-refs"), Some(Own::Temporary), "{name}");
+            assert_eq!(make(&name, "packed-refs"), Some(ManagedFolder::Temporary), "{name}");
         }
         assert!(has_mirrors(base.path()).unwrap());
     }

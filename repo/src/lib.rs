@@ -9,7 +9,9 @@ mod failpoint;
 pub mod catalog;
 pub mod cold_storage;
 pub mod collection;
+mod compat;
 pub mod config;
+pub mod defaults;
 mod disk;
 pub mod error;
 pub mod git;
@@ -26,11 +28,11 @@ pub use config::{ClusterShards, DatabaseUrl, GitConfig, ManagerConfig, Observer,
 pub use disk::{DiskProbe, DiskSpace};
 pub use error::{ManagerError, is_disk_full};
 pub use manager::{
-    ACCOUNT_BRANCHES, Activated, AddRepository, Added, DOCUMENTS, DocumentSink, DocumentSource,
-    Documents, FileContent, Following, ForgeFacts, Health, HeldShard, ISSUE_BRANCHES, IdleDays,
-    ListFilter, NewUrl, NotIndexed, Operations, Pause, PlaceParts, RemoteAccess, RemoteCall,
-    RemoteObserver, RepoManager, RestoredMirrors, SearchedCopy, ShardSource, ShardState, TreeEntry,
-    TreeKind, Wiki,
+    ACCOUNT_BRANCHES, Activated, AddRepository, Added, CopyStatus, DOCUMENTS, DocumentSink,
+    DocumentSource, Documents, FileContent, ForgeFacts, Health, ISSUE_BRANCHES, IdleDays,
+    ListFilter, NewUrl, NotIndexed, Operations, PartPlacer, Pause, RemoteAccess, RemoteCall,
+    RemoteObserver, RepoManager, RestoredMirrors, SearchedCopy, ShardSource, ShardState,
+    ShardStatus, TreeEntry, TreeKind, Wiki,
 };
 pub use repository::{
     DEFAULT_TENANT, Event, EventKind, PartOfRepository, Phase, Progress, Readiness, Repository,
@@ -38,3 +40,6 @@ pub use repository::{
 };
 pub use secrets::mask_password;
 pub use stage::{Stage, UnknownStage};
+
+#[doc(hidden)]
+pub use compat::manager::*;

@@ -1,12 +1,11 @@
 //! Detects well-known licences by phrases that only their texts have. Other texts have no licence,
 //! rather than a guessed one.
 
-/// Maximum number of bytes read of a licence file.
-pub(crate) const MAX_TEXT: u64 = 256 << 10;
+pub(crate) const MAX_LICENSE_BYTES: u64 = 256 << 10;
 
 /// SPDX identifiers, each with phrases that must and must not occur, the more specific first. Texts
 /// are compared in lower case, with each run of white space as one space.
-const TEXTS: &[(&str, &[&str], &[&str])] = &[
+const PHRASES: &[(&str, &[&str], &[&str])] = &[
     ("AGPL-3.0", &["gnu affero general public license version 3"], &[]),
     ("LGPL-3.0", &["gnu lesser general public license version 3"], &[]),
     ("LGPL-2.1", &["gnu lesser general public license version 2.1"], &[]),
@@ -41,7 +40,6 @@ const TEXTS: &[(&str, &[&str], &[&str])] = &[
     ("Zlib", &["this software is provided 'as-is'", "altered source versions"], &[]),
 ];
 
-/// Whether a file in the root folder has a licence's name.
 pub(crate) fn is_license_file(name: &[u8]) -> bool {
     let name = name.to_ascii_lowercase();
     ["license", "licence", "copying", "unlicense"]
@@ -49,18 +47,17 @@ pub(crate) fn is_license_file(name: &[u8]) -> bool {
         .any(|word| name.starts_with(word.as_bytes()))
 }
 
-/// Returns the SPDX identifier that the text declares or whose phrases it contains.
 pub(crate) fn detect(text: &str) -> Option<&'static str> {
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ").to_lowercase();
     let text = text.replace(", version", " version");
     let declared = text.split_once("spdx-license-identifier: ").map(|(_, rest)| rest);
     if let Some(declared) = declared.and_then(|rest| rest.split(' ').next()) {
         let base = declared.trim_end_matches("-only").trim_end_matches("-or-later");
-        if let Some((id, _, _)) = TEXTS.iter().find(|(id, _, _)| id.to_lowercase() == base) {
+        if let Some((id, _, _)) = PHRASES.iter().find(|(id, _, _)| id.to_lowercase() == base) {
             return Some(id);
         }
     }
-    TEXTS
+    PHRASES
         .iter()
         .find(|(_, with, without)| {
             with.iter().all(|part| text.contains(part))
@@ -74,7 +71,7 @@ mod tests {
     use super::detect;
 
     #[test]
-    fn texts_are_told_apart() {
+    fn licences_are_distinguished() {
         let bsd = "Redistributions of source code must …\n Redistributions in binary form …";
         assert_eq!(detect(bsd), Some("BSD-2-Clause"));
         assert_eq!(detect(&format!("{bsd}\nNeither the name of")), Some("BSD-3-Clause"));

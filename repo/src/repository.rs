@@ -1,91 +1,12 @@
 //! Repositories as the API shows them, with their state, progress and events.
 
-use std::fmt;
-use std::str::FromStr;
-
 use aeterna_index::{Part, RepositoryId};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
-/// Tenant to use as long as there is only one.
+pub use crate::stage::{State, UnknownState};
+
 pub const DEFAULT_TENANT: &str = "default";
-
-/// State of a repository in the catalog. [`crate::Stage`] adds the transitions to and from cold storage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum State {
-    /// Added, and not yet approved or scheduled.
-    Requested,
-    /// Waits for an approval.
-    Pending,
-    /// Approved; waits for a worker.
-    Approved,
-    Cloning,
-    Indexing,
-    /// Indexed as of the last sync.
-    Ready,
-    /// The last attempt failed; contents indexed before it stay searchable.
-    Error,
-    /// In cold storage.
-    Archived,
-    Rejected,
-}
-
-impl State {
-    pub const ALL: [Self; 9] = [
-        Self::Requested,
-        Self::Pending,
-        Self::Approved,
-        Self::Cloning,
-        Self::Indexing,
-        Self::Ready,
-        Self::Error,
-        Self::Archived,
-        Self::Rejected,
-    ];
-
-    /// Returns the state's word in the catalog and the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Requested => "requested",
-            Self::Pending => "pending",
-            Self::Approved => "approved",
-            Self::Cloning => "cloning",
-            Self::Indexing => "indexing",
-            Self::Ready => "ready",
-            Self::Error => "error",
-            Self::Archived => "archived",
-            Self::Rejected => "rejected",
-        }
-    }
-
-    pub fn may_become(self, to: State) -> bool {
-        self == to || self.next().contains(&to)
-    }
-}
-
-impl fmt::Display for State {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
-
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "{0:?} is not a state; the states are requested, pending, approved, cloning, indexing, ready, error, archived and rejected"
-)]
-pub struct UnknownState(pub String);
-
-impl FromStr for State {
-    type Err = UnknownState;
-
-    fn from_str(word: &str) -> Result<Self, UnknownState> {
-        State::ALL
-            .into_iter()
-            .find(|state| state.as_str() == word)
-            .ok_or_else(|| UnknownState(word.to_owned()))
-    }
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -128,14 +49,12 @@ impl Progress {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Readiness {
-    /// Some files are still to be read.
     Pending,
     Ready,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revision {
-    /// Name as in `rev:`.
     pub name: String,
     /// Indexed commit, in hex.
     pub commit: String,
@@ -159,7 +78,6 @@ pub struct Repository {
     /// `None` while unknown, and for a detached or unborn HEAD.
     pub default_branch: Option<String>,
     pub symbols: Readiness,
-    /// Whether the authors and dates of last changes can be searched.
     pub last_changes: Readiness,
     /// Shard that the id hashes to.
     pub shard: u32,
@@ -173,17 +91,14 @@ pub struct Repository {
     pub next_attempt_at: Option<OffsetDateTime>,
     /// Number of jobs that run before this repository's job; `None` unless it waits for a worker.
     pub queue_position: Option<u32>,
-    /// Whether the remote reports a fork.
     pub fork: bool,
     /// Whether the remote reports an archived repository. Unrelated to [`State::Archived`].
     pub archived: bool,
-    /// Whether everyone may read it.
     pub public: bool,
     /// SPDX identifier; `None` if no licence was recognised.
     pub license: Option<String>,
     /// Topics on the forge, in lower case.
     pub topics: Vec<String>,
-    /// Description on the forge; may be empty.
     pub description: String,
     #[serde(with = "time::serde::rfc3339")]
     pub created_at: OffsetDateTime,
@@ -193,7 +108,6 @@ pub struct Repository {
     /// Time at which the index took in the last sync; `None` before the first.
     #[serde(with = "time::serde::rfc3339::option")]
     pub indexed_at: Option<OffsetDateTime>,
-    /// Set if the repository is indexed in several parts.
     pub part: Option<Part>,
     /// All parts, this one included. Empty for further parts and for repositories in one piece.
     pub parts: Vec<PartOfRepository>,
@@ -203,7 +117,6 @@ pub struct Repository {
     pub document_count: u64,
 }
 
-/// Part of a repository that is too large for one shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PartOfRepository {
@@ -228,7 +141,6 @@ pub struct Event {
     #[serde(with = "time::serde::rfc3339")]
     pub at: OffsetDateTime,
     pub kind: EventKind,
-    /// Sentence for the user.
     pub message: String,
 }
 
@@ -241,17 +153,13 @@ pub enum EventKind {
     Fetched,
     Indexed,
     SymbolsReady,
-    /// Authors and dates of last changes became searchable.
     HistoryReady,
-    /// An attempt failed.
     Failed,
-    /// Indexing waits because the disk is full.
     Paused,
     /// A restart found interrupted work, or an index that differs from the catalog.
     Recovered,
     /// A damaged segment was set aside; its repositories are indexed again.
     Damaged,
-    /// The git mirror was restored from cold storage.
     Restored,
     /// A notice that stops nothing, such as uncommitted changes that are not indexed.
     Notice,
@@ -273,7 +181,6 @@ impl EventKind {
         Self::Notice,
     ];
 
-    /// Returns the event's word in the catalog and the API.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Added => "added",

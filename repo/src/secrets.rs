@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn passwords_go_and_all_else_stays() {
+    fn only_passwords_are_masked() {
         for (url, shown) in [
             ("https://me:hunter2@host/a/b", "https://me:***@host/a/b"),
             (

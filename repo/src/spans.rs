@@ -8,7 +8,7 @@ use tracing_opentelemetry::OpenTelemetrySpanExt;
 
 /// Sets the span's name in its trace, and its field `trace_id`, which log lines then show. Without
 /// tracing the field stays empty.
-pub(crate) fn begun(span: Span, name: &'static str) -> Span {
+pub(crate) fn begin_trace(span: Span, name: &'static str) -> Span {
     let context = span.context();
     let traced = context.span();
     if traced.span_context().is_valid() {

@@ -1,12 +1,13 @@
 //! Stages of a repository and the transitions between them.
+//!
+//! [`Stage`] has the only table of names and of transitions. [`State`] is the subset that the
+//! catalog stores in a column; it cannot gain variants, as callers match it exhaustively.
 
 use std::fmt;
 use std::str::FromStr;
 use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
-
-use crate::repository::State;
 
 /// Stage of a repository: its [`State`], or that it is being archived, restored or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -15,7 +16,6 @@ use crate::repository::State;
 pub enum Stage {
     /// Added, and not yet approved or scheduled.
     Requested,
-    /// Waits for an approval.
     Pending,
     /// Approved; waits for a worker.
     Approved,
@@ -28,7 +28,6 @@ pub enum Stage {
     Error,
     /// Being uploaded to cold storage; searchable until that is done.
     Archiving,
-    /// In cold storage only.
     Archived,
     Restoring,
     /// Hidden from users while its files are deleted.
@@ -93,7 +92,7 @@ impl Stage {
     }
 
     /// The state with the same name; `None` for stages without one.
-    pub(crate) fn own_state(self) -> Option<State> {
+    pub(crate) fn matching_state(self) -> Option<State> {
         self.as_str().parse().ok()
     }
 
@@ -116,6 +115,72 @@ impl Stage {
     }
 }
 
+/// State of a repository in the catalog. See [`Stage`] for the meaning of the variants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum State {
+    Requested,
+    Pending,
+    Approved,
+    Cloning,
+    Indexing,
+    Ready,
+    Error,
+    Archived,
+    Rejected,
+}
+
+impl State {
+    pub const ALL: [Self; 9] = [
+        Self::Requested,
+        Self::Pending,
+        Self::Approved,
+        Self::Cloning,
+        Self::Indexing,
+        Self::Ready,
+        Self::Error,
+        Self::Archived,
+        Self::Rejected,
+    ];
+
+    pub fn as_str(self) -> &'static str {
+        Stage::from(self).as_str()
+    }
+
+    /// States that may follow this one. Writing the same state again is always allowed.
+    pub fn next(self) -> &'static [State] {
+        let place = State::ALL.iter().position(|state| *state == self);
+        place.map_or(&[], |place| &NEXT_STATES[place])
+    }
+
+    pub fn may_become(self, to: State) -> bool {
+        self == to || self.next().contains(&to)
+    }
+}
+
+impl fmt::Display for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{0:?} is not a state; the states are requested, pending, approved, cloning, indexing, ready, error, archived and rejected"
+)]
+pub struct UnknownState(pub String);
+
+impl FromStr for State {
+    type Err = UnknownState;
+
+    fn from_str(word: &str) -> Result<Self, UnknownState> {
+        State::ALL
+            .into_iter()
+            .find(|state| state.as_str() == word)
+            .ok_or_else(|| UnknownState(word.to_owned()))
+    }
+}
+
 impl From<State> for Stage {
     fn from(state: State) -> Self {
         match state {
@@ -133,20 +198,12 @@ impl From<State> for Stage {
 }
 
 /// Successors of each state, in the order of [`State::ALL`].
-static STATES: LazyLock<[Vec<State>; 9]> = LazyLock::new(|| {
+static NEXT_STATES: LazyLock<[Vec<State>; 9]> = LazyLock::new(|| {
     State::ALL.map(|state| {
         let next = Stage::from(state).next().iter().filter_map(|stage| stage.state());
         next.filter(|next| *next != state).collect()
     })
 });
-
-impl State {
-    /// States that may follow this one. Writing the same state again is always allowed.
-    pub fn next(self) -> &'static [State] {
-        let place = State::ALL.iter().position(|state| *state == self);
-        place.map_or(&[], |place| &STATES[place])
-    }
-}
 
 impl fmt::Display for Stage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -172,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_stage_leads_to_the_end_and_to_nothing_twice() {
+    fn every_stage_can_be_removed_and_none_follows_itself() {
         for stage in Stage::ALL {
             let next = stage.next();
             assert!(!next.contains(&stage), "{stage}");

@@ -1,7 +1,7 @@
 //! Sends calls between nodes over the simulated network, as one packet for the request and one for the answer.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{RaftId, RaftNode, RaftTransport, TransportError};
@@ -14,12 +14,13 @@ use aeterna_proto::{
 };
 use async_trait::async_trait;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use crate::network::{Packet, Wire};
+use crate::network::{Link, Packet};
 
 /// Bytes before the body: the sender, the kind of packet, the method and the number of the call.
 const HEADER: usize = 11;
@@ -32,15 +33,10 @@ pub enum Method {
     Propose,
     /// A heartbeat, which is not answered.
     Beat,
-    /// A client adds a document.
     Add,
-    /// A client reads a shard.
     Read,
-    /// A request to add, forwarded to the shard's owner.
     ForwardedAdd,
-    /// A request to read, forwarded to a holder of the shard.
     ForwardedRead,
-    /// An operator moves a shard.
     Move,
 }
 
@@ -68,7 +64,6 @@ enum Kind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallError {
     Timeout(Duration),
-    /// The other node refused, for this reason.
     Refused(String),
 }
 
@@ -82,31 +77,26 @@ impl std::fmt::Display for CallError {
 }
 
 #[async_trait]
-pub trait Answer: Send + Sync + 'static {
+pub trait Handler: Send + Sync + 'static {
     async fn answer(&self, from: usize, method: Method, body: Bytes) -> Result<Vec<u8>, String>;
 
-    /// Handles a heartbeat.
-    fn hear(&self, from: usize, body: &[u8]);
+    fn on_heartbeat(&self, from: usize, body: &[u8]);
 }
 
 type Waiting = BTreeMap<u64, oneshot::Sender<Result<Bytes, String>>>;
 
-/// The calls of a node between two of its starts.
 pub struct Calls {
     me: usize,
-    wire: Arc<Wire>,
+    link: Arc<Link>,
     /// The number of the next call, and the senders for the answers to earlier ones.
     waiting: Mutex<(u64, Waiting)>,
 }
 
 impl Calls {
-    /// Numbers of calls start at a different value in each life, so that answers to an earlier life are ignored.
-    pub fn new(me: usize, life: u64, wire: Arc<Wire>) -> Arc<Self> {
-        Arc::new(Self { me, wire, waiting: Mutex::new((life << 32, Waiting::new())) })
-    }
-
-    fn lock(&self) -> MutexGuard<'_, (u64, Waiting)> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Call numbers start at a different value after each restart, so that answers to the previous
+    /// process are ignored.
+    pub fn new(me: usize, life: u64, link: Arc<Link>) -> Arc<Self> {
+        Arc::new(Self { me, link, waiting: Mutex::new((life << 32, Waiting::new())) })
     }
 
     fn send(&self, to: usize, kind: Kind, method: Method, call: u64, body: &[u8]) {
@@ -114,11 +104,10 @@ impl Calls {
         bytes.extend([self.me as u8, kind as u8, method as u8]);
         bytes.extend(call.to_le_bytes());
         bytes.extend(body);
-        self.wire.send(Packet { to, bytes: bytes.into() });
+        self.link.send(Packet { to, bytes: bytes.into() });
     }
 
-    /// Sends a heartbeat.
-    pub fn tell(&self, to: usize, body: &[u8]) {
+    pub fn send_heartbeat(&self, to: usize, body: &[u8]) {
         self.send(to, Kind::Request, Method::Beat, 0, body);
     }
 
@@ -131,7 +120,7 @@ impl Calls {
     ) -> Result<Bytes, CallError> {
         let (sender, answer) = oneshot::channel();
         let call = {
-            let mut waiting = self.lock();
+            let mut waiting = self.waiting.lock();
             let call = waiting.0;
             waiting.0 += 1;
             waiting.1.insert(call, sender);
@@ -139,7 +128,7 @@ impl Calls {
         };
         self.send(to, Kind::Request, method, call, body);
         let answer = timeout(deadline, answer).await;
-        self.lock().1.remove(&call);
+        self.waiting.lock().1.remove(&call);
         match answer {
             Ok(Ok(Ok(body))) => Ok(body),
             Ok(Ok(Err(why))) => Err(CallError::Refused(why)),
@@ -147,16 +136,15 @@ impl Calls {
         }
     }
 
-    /// Handles incoming packets while the node runs.
     pub async fn serve(
         self: Arc<Self>,
         mut packets: UnboundedReceiver<Bytes>,
-        answers: Arc<dyn Answer>,
+        answers: Arc<dyn Handler>,
     ) {
         while let Some(packet) = packets.recv().await {
             let Some((from, kind, method, call, body)) = read(packet) else { continue };
             match kind {
-                Kind::Request if method == Method::Beat => answers.hear(from, &body),
+                Kind::Request if method == Method::Beat => answers.on_heartbeat(from, &body),
                 Kind::Request => {
                     let (calls, answers) = (Arc::clone(&self), Arc::clone(&answers));
                     tokio::spawn(async move {
@@ -169,7 +157,7 @@ impl Calls {
                     });
                 }
                 Kind::Answer | Kind::Failure => {
-                    let waiting = self.lock().1.remove(&call);
+                    let waiting = self.waiting.lock().1.remove(&call);
                     let answer = match kind {
                         Kind::Failure => Err(String::from_utf8_lossy(&body).into_owned()),
                         Kind::Answer | Kind::Request => Ok(body),
@@ -191,7 +179,6 @@ fn read(packet: Bytes) -> Option<(usize, Kind, Method, u64, Bytes)> {
     Some((usize::from(*from), kind, method, call, packet.slice(HEADER..)))
 }
 
-/// Returns the number in a node's name.
 pub fn number_of(name: &NodeName) -> usize {
     let number = name.as_str().rsplit('-').next().and_then(|number| number.parse().ok());
     number.unwrap_or(usize::MAX)

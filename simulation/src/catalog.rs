@@ -2,22 +2,21 @@
 //! transaction, as `repo/src/catalog` does in SQL.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_repo::catalog::Fence;
+use parking_lot::Mutex;
 use tokio::time::timeout;
 
-use crate::judge::Judge;
+use crate::checker::Checker;
 use crate::mistakes::{Mistake, is_made};
 use crate::remote::Remote;
 
-/// How long a node waits for the database.
 const DEADLINE: Duration = Duration::from_secs(2);
 
-/// The number of a document that a client has added.
 pub type Document = u64;
 
-/// The rows of a shard.
 #[derive(Clone, Debug, Default)]
 pub struct Rows {
     pub added: BTreeSet<Document>,
@@ -35,20 +34,11 @@ struct Tables {
 #[derive(Default)]
 pub struct Database(Mutex<Tables>);
 
-/// The reason why a change was not made, or may not have been.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CatalogError {
-    /// The shard has another epoch.
     Fenced,
     /// There was no answer in time, so the change may have been made.
     Unavailable,
-}
-
-/// The right to change a shard under an epoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Right {
-    pub shard: u32,
-    pub epoch: u64,
 }
 
 #[derive(Clone)]
@@ -56,29 +46,25 @@ pub struct Catalog {
     node: usize,
     database: Arc<Database>,
     remote: Arc<Remote>,
-    judge: Arc<Judge>,
+    checker: Arc<Checker>,
 }
 
 impl Database {
-    fn lock(&self) -> MutexGuard<'_, Tables> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn epochs(&self) -> BTreeMap<u32, u64> {
-        self.lock().epochs.clone()
+        self.0.lock().epochs.clone()
     }
 
     /// Returns the rows of a shard, for checks from outside the nodes.
     pub fn rows(&self, shard: u32) -> Rows {
-        self.lock().shards.get(&shard).cloned().unwrap_or_default()
+        self.0.lock().shards.get(&shard).cloned().unwrap_or_default()
     }
 }
 
 impl Tables {
     /// Corresponds to `UPDATE codesearch_shard_epochs SET epoch = epoch WHERE shard = $1 AND epoch = $2` in the
     /// transaction of the change.
-    fn check(&self, right: Right) -> Result<(), CatalogError> {
-        let is_owned = self.epochs.get(&right.shard) == Some(&right.epoch);
+    fn check(&self, fence: Fence) -> Result<(), CatalogError> {
+        let is_owned = self.epochs.get(&fence.shard) == Some(&fence.epoch);
         if is_owned || is_made(Mistake::NoEpochCheck) { Ok(()) } else { Err(CatalogError::Fenced) }
     }
 }
@@ -88,9 +74,9 @@ impl Catalog {
         node: usize,
         database: Arc<Database>,
         remote: Arc<Remote>,
-        judge: Arc<Judge>,
+        checker: Arc<Checker>,
     ) -> Self {
-        Self { node, database, remote, judge }
+        Self { node, database, remote, checker }
     }
 
     async fn call<T: Send + 'static>(
@@ -98,7 +84,7 @@ impl Catalog {
         work: impl FnOnce(&mut Tables) -> Result<T, CatalogError> + Send + 'static,
     ) -> Result<T, CatalogError> {
         let database = Arc::clone(&self.database);
-        let answer = self.remote.call(self.node, move || work(&mut database.lock()));
+        let answer = self.remote.call(self.node, move || work(&mut database.0.lock()));
         match timeout(DEADLINE, answer).await {
             Ok(Ok(answer)) => answer,
             Ok(Err(_)) | Err(_) => Err(CatalogError::Unavailable),
@@ -109,13 +95,13 @@ impl Catalog {
     ///
     /// # Errors
     /// [`CatalogError::Fenced`] if the shard already has a later epoch.
-    pub async fn raise_epoch(&self, right: Right) -> Result<(), CatalogError> {
+    pub async fn raise_epoch(&self, fence: Fence) -> Result<(), CatalogError> {
         self.call(move |tables| {
-            let known = tables.epochs.entry(right.shard).or_default();
-            if *known > right.epoch {
+            let known = tables.epochs.entry(fence.shard).or_default();
+            if *known > fence.epoch {
                 return Err(CatalogError::Fenced);
             }
-            *known = right.epoch;
+            *known = fence.epoch;
             Ok(())
         })
         .await
@@ -126,10 +112,10 @@ impl Catalog {
     }
 
     /// Adds a document and plans to index it. Has no effect if the document already exists.
-    pub async fn add(&self, right: Right, document: Document) -> Result<(), CatalogError> {
+    pub async fn add(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
         self.call(move |tables| {
-            tables.check(right)?;
-            let rows = tables.shards.entry(right.shard).or_default();
+            tables.check(fence)?;
+            let rows = tables.shards.entry(fence.shard).or_default();
             if rows.added.insert(document) {
                 rows.planned.insert(document);
             }
@@ -138,25 +124,23 @@ impl Catalog {
         .await
     }
 
-    /// Plans to index a document again that the index has lost.
-    pub async fn plan(&self, right: Right, document: Document) -> Result<(), CatalogError> {
+    pub async fn plan(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
         self.call(move |tables| {
-            tables.check(right)?;
-            tables.shards.entry(right.shard).or_default().planned.insert(document);
+            tables.check(fence)?;
+            tables.shards.entry(fence.shard).or_default().planned.insert(document);
             Ok(())
         })
         .await
     }
 
-    /// Records that a document is indexed.
-    pub async fn indexed(&self, right: Right, document: Document) -> Result<(), CatalogError> {
-        let judge = Arc::clone(&self.judge);
+    pub async fn indexed(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
+        let checker = Arc::clone(&self.checker);
         self.call(move |tables| {
-            tables.check(right)?;
-            let rows = tables.shards.entry(right.shard).or_default();
+            tables.check(fence)?;
+            let rows = tables.shards.entry(fence.shard).or_default();
             rows.planned.remove(&document);
             rows.indexed.insert(document);
-            judge.indexed(right, document);
+            checker.indexed(fence, document);
             Ok(())
         })
         .await

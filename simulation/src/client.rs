@@ -5,59 +5,56 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use aeterna_repo::catalog::Fence;
 use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::time::sleep;
 
-use crate::calls::{Answer, Calls, Method};
-use crate::catalog::{Document, Right};
-use crate::chance::Chance;
-use crate::judge::Judge;
+use crate::calls::{Calls, Handler, Method};
+use crate::catalog::Document;
+use crate::checker::Checker;
 use crate::machine::Clock;
-use crate::network::Wire;
-use crate::node::{Answered, Asked, Move, Size};
+use crate::network::Link;
+use crate::node::{Move, ShardRequest, ShardResponse, Size};
+use crate::rng::Rng;
 
 const CLIENTS: usize = 3;
-/// How long a client waits for an answer.
-const PATIENCE: Duration = Duration::from_secs(8);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub struct Clients {
     calls: Arc<Calls>,
     size: Size,
-    judge: Arc<Judge>,
-    /// Whether the clients continue.
-    go_on: AtomicBool,
-    /// Number of the next document.
+    checker: Arc<Checker>,
+    is_running: AtomicBool,
     documents: AtomicU64,
-    /// Number of clients that have not stopped.
     busy: AtomicUsize,
 }
 
 impl Clients {
     pub fn start(
-        wire: &Arc<Wire>,
+        link: &Arc<Link>,
         size: Size,
-        judge: &Arc<Judge>,
+        checker: &Arc<Checker>,
         clock: &Clock,
-        chance: &mut Chance,
+        rng: &mut Rng,
     ) -> Arc<Self> {
-        let calls = Calls::new(size.nodes, 1, Arc::clone(wire));
+        let calls = Calls::new(size.nodes, 1, Arc::clone(link));
         let clients = Arc::new(Self {
             calls: Arc::clone(&calls),
             size,
-            judge: Arc::clone(judge),
-            go_on: AtomicBool::new(true),
+            checker: Arc::clone(checker),
+            is_running: AtomicBool::new(true),
             documents: AtomicU64::new(1),
             busy: AtomicUsize::new(CLIENTS),
         });
-        clock.spawn(calls.serve(wire.listen(), Arc::new(Silent)));
+        clock.spawn(calls.serve(link.listen(), Arc::new(NoHandler)));
         for _ in 0..CLIENTS {
-            clock.spawn(Arc::clone(&clients).run(chance.fork()));
+            clock.spawn(Arc::clone(&clients).run(rng.fork()));
         }
-        let mut chance = chance.fork();
-        if chance.permille(500) {
+        let mut rng = rng.fork();
+        if rng.permille(500) {
             clients.busy.fetch_add(1, Ordering::Relaxed);
-            clock.spawn(Arc::clone(&clients).operate(chance));
+            clock.spawn(Arc::clone(&clients).operate(rng));
         }
         clients
     }
@@ -67,34 +64,34 @@ impl Clients {
     }
 
     pub fn stop(&self) {
-        self.go_on.store(false, Ordering::Relaxed);
+        self.is_running.store(false, Ordering::Relaxed);
     }
 
-    async fn ask(&self, through: usize, asked: Asked) -> Result<Answered, String> {
+    async fn ask(&self, through: usize, asked: ShardRequest) -> Result<ShardResponse, String> {
         let method = if asked.document.is_some() { Method::Add } else { Method::Read };
         let body = serde_json::to_vec(&asked).map_err(|error| error.to_string())?;
-        let answer = self.calls.call(through, method, &body, PATIENCE).await;
+        let answer = self.calls.call(through, method, &body, REQUEST_TIMEOUT).await;
         let answer = answer.map_err(|error| error.to_string())?;
         serde_json::from_slice(&answer).map_err(|error| error.to_string())
     }
 
     async fn add(&self, through: usize, shard: u32, document: Document) {
-        let asked = Asked { shard, document: Some(document), epoch: None, hedges: false };
+        let asked = ShardRequest { shard, document: Some(document), epoch: None, hedges: false };
         match self.ask(through, asked).await {
-            Ok(_) => self.judge.acknowledged(shard, document),
-            Err(why) => self.judge.log(|| {
+            Ok(_) => self.checker.acknowledged(shard, document),
+            Err(why) => self.checker.log(|| {
                 format!("document {document} of shard {shard} through node {through}: {why}")
             }),
         }
     }
 
-    async fn read(&self, through: usize, shard: u32, hedges: bool) -> Option<Answered> {
-        let asked = self.judge.moment();
+    async fn read(&self, through: usize, shard: u32, hedges: bool) -> Option<ShardResponse> {
+        let asked = self.checker.moment();
         let answered =
-            self.ask(through, Asked { shard, document: None, epoch: None, hedges }).await;
+            self.ask(through, ShardRequest { shard, document: None, epoch: None, hedges }).await;
         match &answered {
-            Ok(Answered { epoch, documents, is_complete }) => {
-                self.judge.log(|| {
+            Ok(ShardResponse { epoch, documents, is_complete }) => {
+                self.checker.log(|| {
                     let count = documents.len();
                     let from = match epoch {
                         Some(epoch) => format!("under epoch {epoch}"),
@@ -107,30 +104,33 @@ impl Clients {
                 });
                 if *is_complete {
                     // A complete answer of a copy must have the documents of every epoch.
-                    let right = Right { shard, epoch: epoch.unwrap_or(u64::MAX) };
-                    self.judge.read(right, asked, &documents.iter().copied().collect());
+                    let fence = Fence { shard, epoch: epoch.unwrap_or(u64::MAX) };
+                    self.checker.check_complete_answer(
+                        fence,
+                        asked,
+                        &documents.iter().copied().collect(),
+                    );
                 }
             }
             Err(why) => {
-                self.judge.log(|| format!("shard {shard} through node {through}: {why}"));
+                self.checker.log(|| format!("shard {shard} through node {through}: {why}"));
             }
         }
         answered.ok()
     }
 
-    /// Runs one client until it is asked to stop.
-    async fn run(self: Arc<Self>, mut chance: Chance) {
-        while self.go_on.load(Ordering::Relaxed) {
-            sleep(chance.millis(100, 1_500)).await;
-            let through = chance.index(self.size.nodes);
-            let shard = u32::try_from(chance.below(self.size.shards.into())).unwrap_or(0);
-            if chance.permille(600) {
-                let several = 0..chance.between(1, 3);
+    async fn run(self: Arc<Self>, mut rng: Rng) {
+        while self.is_running.load(Ordering::Relaxed) {
+            sleep(rng.millis(100, 1_500)).await;
+            let through = rng.index(self.size.nodes);
+            let shard = u32::try_from(rng.below(self.size.shards.into())).unwrap_or(0);
+            if rng.permille(600) {
+                let several = 0..rng.between(1, 3);
                 let documents = several.map(|_| self.documents.fetch_add(1, Ordering::Relaxed));
                 let adding = documents.map(|document| self.add(through, shard, document));
                 futures_util::future::join_all(adding).await;
             } else {
-                let hedges = self.size.copies > 1 && chance.permille(400);
+                let hedges = self.size.copies > 1 && rng.permille(400);
                 self.read(through, shard, hedges).await;
             }
         }
@@ -139,20 +139,19 @@ impl Clients {
 
     async fn move_shard(&self, through: usize, wanted: Move) {
         let Ok(body) = serde_json::to_vec(&wanted) else { return };
-        let told = match self.calls.call(through, Method::Move, &body, PATIENCE).await {
-            Ok(told) => String::from_utf8_lossy(&told).into_owned(),
+        let message = match self.calls.call(through, Method::Move, &body, REQUEST_TIMEOUT).await {
+            Ok(message) => String::from_utf8_lossy(&message).into_owned(),
             Err(error) => error.to_string(),
         };
-        self.judge.log(|| format!("{wanted:?} through node {through}: {told}"));
+        self.checker.log(|| format!("{wanted:?} through node {through}: {message}"));
     }
 
-    /// Runs an operator who moves shards until asked to stop.
-    async fn operate(self: Arc<Self>, mut chance: Chance) {
-        let most = chance.between(1_500, 8_000);
-        while self.go_on.load(Ordering::Relaxed) {
-            sleep(chance.millis(500, most)).await;
-            let (through, to) = (chance.index(self.size.nodes), chance.index(self.size.nodes));
-            let shard = u32::try_from(chance.below(self.size.shards.into())).unwrap_or(0);
+    async fn operate(self: Arc<Self>, mut rng: Rng) {
+        let most = rng.between(1_500, 8_000);
+        while self.is_running.load(Ordering::Relaxed) {
+            sleep(rng.millis(500, most)).await;
+            let (through, to) = (rng.index(self.size.nodes), rng.index(self.size.nodes));
+            let shard = u32::try_from(rng.below(self.size.shards.into())).unwrap_or(0);
             self.move_shard(through, Move { shard, to }).await;
         }
         self.busy.fetch_sub(1, Ordering::Relaxed);
@@ -164,34 +163,34 @@ impl Clients {
         let pairs = nodes.flat_map(|node| (0..self.size.shards).map(move |shard| (node, shard)));
         let kinds = if self.size.copies > 1 { &[false, true][..] } else { &[false] };
         let all = pairs.flat_map(|pair| kinds.iter().map(move |hedges| (pair, *hedges)));
-        let reading = all.map(|((node, shard), hedges)| self.read_kept(node, shard, hedges));
+        let reading =
+            all.map(|((node, shard), hedges)| self.read_acknowledged(node, shard, hedges));
         futures_util::future::join_all(reading).await.into_iter().flatten().next()
     }
 
-    async fn read_kept(&self, through: usize, shard: u32, hedges: bool) -> Option<String> {
+    async fn read_acknowledged(&self, through: usize, shard: u32, hedges: bool) -> Option<String> {
         let Some(found) = self.read(through, shard, hedges).await else {
             return Some(format!("shard {shard} cannot be read through node {through}"));
         };
         if !found.is_complete {
             return Some(format!("shard {shard} is not complete through node {through}"));
         }
-        let mut lost = self.judge.kept(shard);
+        let mut lost = self.checker.acknowledged_documents(shard);
         found.documents.iter().for_each(|document| _ = lost.remove(document));
         if !lost.is_empty() {
-            self.judge.wrong(format!("{lost:?} of shard {shard} were acknowledged and are lost"));
+            self.checker.fail(format!("{lost:?} of shard {shard} were acknowledged and are lost"));
         }
         None
     }
 }
 
-/// Refuses all calls, since clients receive none.
-struct Silent;
+struct NoHandler;
 
 #[async_trait]
-impl Answer for Silent {
+impl Handler for NoHandler {
     async fn answer(&self, _from: usize, _method: Method, _body: Bytes) -> Result<Vec<u8>, String> {
         Err("this is a client".to_owned())
     }
 
-    fn hear(&self, _from: usize, _body: &[u8]) {}
+    fn on_heartbeat(&self, _from: usize, _body: &[u8]) {}
 }

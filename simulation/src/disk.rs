@@ -2,14 +2,15 @@
 
 use std::fmt;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::Pace;
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use redb::StorageBackend;
 
-use crate::chance::Chance;
+use crate::rng::Rng;
 
 /// The disk writes each sector completely or not at all.
 const SECTOR: usize = 512;
@@ -37,7 +38,7 @@ fn put(image: &mut Vec<u8>, at: usize, bytes: &[u8]) {
 }
 
 /// A write that has not been synced, and the state before it.
-struct Pending {
+struct UnsyncedWrite {
     write: Write,
     length: usize,
     at: usize,
@@ -48,8 +49,7 @@ struct Pending {
 struct Image {
     /// The content that reads return.
     seen: Vec<u8>,
-    /// In order.
-    pending: Vec<Pending>,
+    pending: Vec<UnsyncedWrite>,
     /// Set by a crash: all handles to the disk then fail.
     dead: bool,
 }
@@ -64,27 +64,23 @@ impl fmt::Debug for Disk {
 }
 
 impl Disk {
-    fn lock(&self) -> MutexGuard<'_, Image> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Simulates a loss of power, and returns the disk as it is found afterwards. It has some of the unsynced writes,
     /// and only parts of some of these.
-    pub fn crash(&self, chance: &mut Chance) -> Self {
-        let mut image = self.lock();
+    pub fn crash(&self, rng: &mut Rng) -> Self {
+        let mut image = self.0.lock();
         image.dead = true;
         let mut left = std::mem::take(&mut image.seen);
         let pending = std::mem::take(&mut image.pending);
-        for Pending { length, at, bytes, .. } in pending.iter().rev() {
+        for UnsyncedWrite { length, at, bytes, .. } in pending.iter().rev() {
             left.resize(*length, 0);
             put(&mut left, *at, bytes);
         }
-        for Pending { write, .. } in &pending {
-            match (chance.below(3), write) {
+        for UnsyncedWrite { write, .. } in &pending {
+            match (rng.below(3), write) {
                 (0, _) => {}
                 (1, Write::Bytes { at, bytes }) => {
                     for (number, sector) in bytes.chunks(SECTOR).enumerate() {
-                        if chance.permille(500) {
+                        if rng.permille(500) {
                             put(&mut left, at + number * SECTOR, sector);
                         }
                     }
@@ -114,18 +110,18 @@ impl Image {
         };
         let bytes = self.seen[from..to].to_vec();
         write.apply(&mut self.seen);
-        self.pending.push(Pending { write, length, at: from, bytes });
+        self.pending.push(UnsyncedWrite { write, length, at: from, bytes });
         Ok(())
     }
 }
 
 impl StorageBackend for Disk {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.lock().seen.len() as u64)
+        Ok(self.0.lock().seen.len() as u64)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let image = self.lock();
+        let image = self.0.lock();
         image.alive()?;
         let from = usize::try_from(offset).map_err(io::Error::other)?;
         let bytes = image.seen.get(from..from + out.len());
@@ -135,11 +131,11 @@ impl StorageBackend for Disk {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         let length = usize::try_from(len).map_err(io::Error::other)?;
-        self.lock().write(Write::Length(length))
+        self.0.lock().write(Write::Length(length))
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        let mut image = self.lock();
+        let mut image = self.0.lock();
         image.alive()?;
         image.pending.clear();
         Ok(())
@@ -147,34 +143,34 @@ impl StorageBackend for Disk {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let at = usize::try_from(offset).map_err(io::Error::other)?;
-        self.lock().write(Write::Bytes { at, bytes: data.to_vec() })
+        self.0.lock().write(Write::Bytes { at, bytes: data.to_vec() })
     }
 }
 
 #[derive(Debug)]
-pub struct Speed {
-    state: Mutex<(Chance, Duration)>,
+pub struct DiskLatency {
+    state: Mutex<(Rng, Duration)>,
 }
 
-impl Speed {
+impl DiskLatency {
     /// Returns a disk whose accesses take up to `most`.
-    pub fn new(chance: Chance, most: Duration) -> Arc<Self> {
-        Arc::new(Self { state: Mutex::new((chance, most)) })
+    pub fn new(rng: Rng, most: Duration) -> Arc<Self> {
+        Arc::new(Self { state: Mutex::new((rng, most)) })
     }
 
     pub fn set(&self, most: Duration) {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).1 = most;
+        self.state.lock().1 = most;
     }
 
     fn next(&self) -> Duration {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         let most = u64::try_from(state.1.as_millis()).unwrap_or(u64::MAX);
         state.0.millis(0, most)
     }
 }
 
 #[async_trait]
-impl Pace for Speed {
+impl Pace for DiskLatency {
     async fn turn(&self) {
         let wait = self.next();
         if !wait.is_zero() {

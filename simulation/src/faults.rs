@@ -3,26 +3,22 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::chance::Chance;
-use crate::remote::Weather;
+use crate::remote::LinkQuality;
+use crate::rng::Rng;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// Two nodes cannot reach each other.
-    Apart(usize, usize),
-    /// Messages from one node to another are lost.
-    Deaf {
+    Partition(usize, usize),
+    OneWayPartition {
         from: usize,
         to: usize,
     },
-    /// A node cannot reach any other, nor be reached.
-    Alone(usize),
+    Isolation(usize),
     /// Messages are lost, this many in a thousand.
     Loss(u64),
     /// Messages take up to this long, and may overtake each other.
     Delay(Duration),
     Crash(usize),
-    /// A node crashes and loses its disks.
     CrashWithDisks(usize),
     /// A node stops in an orderly way, and starts again later with its disks.
     Drain(usize),
@@ -34,25 +30,19 @@ pub enum Fault {
     SlowDisk(usize, Duration),
     /// A node's clock runs at this rate, in thousandths.
     Clock(usize, u64),
-    /// A node cannot reach the object store.
     NoStore(usize),
-    /// A node cannot reach the database.
     NoDatabase(usize),
-    /// The object store is unreliable.
     BadStore,
-    /// The database is unreliable.
     BadDatabase,
     /// The leader crashes, and crashes again after each vote that it grants. The other two voters cannot reach each
     /// other.
     CrashAtVotes {
         leader: usize,
-        /// The other two voters.
         others: (usize, usize),
     },
 }
 
-/// The object store during [`Fault::BadStore`].
-pub const BAD_STORE: Weather = Weather {
+pub const BAD_STORE: LinkQuality = LinkQuality {
     latency: Duration::from_millis(200),
     refused: 60,
     lost: 60,
@@ -62,7 +52,7 @@ pub const BAD_STORE: Weather = Weather {
 };
 
 /// The database during [`Fault::BadDatabase`]. Requests are not delayed further: they arrive in time or never.
-pub const BAD_DATABASE: Weather = Weather {
+pub const BAD_DATABASE: LinkQuality = LinkQuality {
     latency: Duration::from_millis(150),
     refused: 60,
     lost: 60,
@@ -74,8 +64,7 @@ pub const BAD_DATABASE: Weather = Weather {
 #[derive(Clone, Copy)]
 struct Kind {
     name: &'static str,
-    /// Creates a fault of one node, or of one and another.
-    make: fn(usize, usize, &mut Chance) -> Fault,
+    make: fn(usize, usize, &mut Rng) -> Fault,
 }
 
 impl fmt::Debug for Kind {
@@ -84,23 +73,23 @@ impl fmt::Debug for Kind {
     }
 }
 
-const fn kind(name: &'static str, make: fn(usize, usize, &mut Chance) -> Fault) -> Kind {
+const fn kind(name: &'static str, make: fn(usize, usize, &mut Rng) -> Fault) -> Kind {
     Kind { name, make }
 }
 
 const KINDS: [Kind; 17] = [
-    kind("Apart", |one, other, _| Fault::Apart(one, other)),
-    kind("Deaf", |from, to, _| Fault::Deaf { from, to }),
-    kind("Alone", |one, _, _| Fault::Alone(one)),
-    kind("Loss", |_, _, chance| Fault::Loss(chance.between(20, 300))),
-    kind("Delay", |_, _, chance| Fault::Delay(chance.millis(100, 1_500))),
+    kind("Partition", |one, other, _| Fault::Partition(one, other)),
+    kind("OneWayPartition", |from, to, _| Fault::OneWayPartition { from, to }),
+    kind("Isolation", |one, _, _| Fault::Isolation(one)),
+    kind("Loss", |_, _, rng| Fault::Loss(rng.between(20, 300))),
+    kind("Delay", |_, _, rng| Fault::Delay(rng.millis(100, 1_500))),
     kind("Crash", |one, _, _| Fault::Crash(one)),
     kind("CrashWithDisks", |one, _, _| Fault::CrashWithDisks(one)),
     kind("Drain", |one, _, _| Fault::Drain(one)),
     kind("Pause", |one, _, _| Fault::Pause(one)),
     kind("PauseAtWork", |one, _, _| Fault::PauseAtWork(one)),
-    kind("SlowDisk", |one, _, chance| Fault::SlowDisk(one, chance.millis(50, 800))),
-    kind("Clock", |one, _, chance| Fault::Clock(one, chance.between(850, 1_150))),
+    kind("SlowDisk", |one, _, rng| Fault::SlowDisk(one, rng.millis(50, 800))),
+    kind("Clock", |one, _, rng| Fault::Clock(one, rng.between(850, 1_150))),
     kind("NoStore", |one, _, _| Fault::NoStore(one)),
     kind("NoDatabase", |one, _, _| Fault::NoDatabase(one)),
     kind("BadStore", |_, _, _| Fault::BadStore),
@@ -114,17 +103,15 @@ const KINDS: [Kind; 17] = [
 pub struct Plan {
     nodes: usize,
     weights: Vec<(u64, Kind)>,
-    /// Maximum time between two faults.
     pub pause: Duration,
-    /// Maximum length of a fault.
     pub lasts: Duration,
 }
 
 impl Plan {
-    pub fn new(chance: &mut Chance, nodes: usize) -> Self {
+    pub fn new(rng: &mut Rng, nodes: usize) -> Self {
         // Each seed prefers some kinds of faults, because certain combinations find more than all kinds at once.
         let weights = KINDS.map(|kind| {
-            let weight = match chance.below(4) {
+            let weight = match rng.below(4) {
                 0 => 0,
                 1 => 1,
                 2 => 3,
@@ -132,22 +119,22 @@ impl Plan {
             };
             (weight, kind)
         });
-        let pause = chance.millis(1_000, 4_000);
-        let lasts = chance.millis(2_000, 9_000);
+        let pause = rng.millis(1_000, 4_000);
+        let lasts = rng.millis(2_000, 9_000);
         Self { nodes, weights: weights.to_vec(), pause, lasts }
     }
 
-    pub fn next(&self, chance: &mut Chance) -> Option<Fault> {
+    pub fn next(&self, rng: &mut Rng) -> Option<Fault> {
         let all: u64 = self.weights.iter().map(|(weight, _)| weight).sum();
         if all == 0 {
             return None;
         }
-        let mut drawn = chance.below(all);
+        let mut drawn = rng.below(all);
         for (weight, kind) in &self.weights {
             if drawn < *weight {
-                let one = chance.index(self.nodes);
-                let other = (one + 1 + chance.index(self.nodes - 1)) % self.nodes;
-                return Some((kind.make)(one, other, chance));
+                let one = rng.index(self.nodes);
+                let other = (one + 1 + rng.index(self.nodes - 1)) % self.nodes;
+                return Some((kind.make)(one, other, rng));
             }
             drawn -= weight;
         }

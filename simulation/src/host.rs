@@ -4,37 +4,36 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use aeterna_cluster::name::{Epoch, ShardId};
 use aeterna_cluster::supervisor::{Held, HeldState, HostError, ShardHost};
+use aeterna_repo::catalog::Fence;
 use aeterna_repo::cold_storage::ColdStorage;
 use aeterna_repo::shards::{
-    self, Exchange, Held as Shard, Notice, Places, ShardState, Shards, World,
+    self, Exchange, ShardBackend, ShardEvent, ShardHandle, ShardPaths, ShardState, Shards,
 };
 use aeterna_repo::{ClusterShards, ManagerError, catalog};
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use crate::catalog::{Catalog, CatalogError, Document, Right, Rows};
+use crate::catalog::{Catalog, CatalogError, Document, Rows};
+use crate::checker::{Checker, Moment};
 use crate::index::Index;
-use crate::judge::{Judge, Moment};
 
-/// How long a search of a copy waits for the database.
-const CATALOG_PATIENCE: Duration = Duration::from_millis(500);
+const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
 
-pub struct Parts {
+pub struct HostSetup {
     pub node: usize,
-    /// Folder of the shards.
     pub disk: PathBuf,
-    /// The cluster's id and number of shards.
     pub cluster: (Uuid, u32),
     pub cold: ColdStorage,
     pub catalog: Catalog,
-    pub judge: Arc<Judge>,
+    pub checker: Arc<Checker>,
 }
 
 /// Returns settings with short intervals, because a simulation lasts only minutes.
@@ -56,9 +55,8 @@ pub struct Host {
     indexes: Arc<Indexes>,
 }
 
-pub struct Found {
+pub struct ReadResult {
     pub documents: BTreeSet<Document>,
-    /// Whether these are all indexed documents.
     pub is_complete: bool,
     /// The epoch under which the shard is served; `None` for a copy, which can answer for any owner.
     pub epoch: Option<u64>,
@@ -68,16 +66,14 @@ struct Indexes {
     node: usize,
     disk: PathBuf,
     catalog: Catalog,
-    judge: Arc<Judge>,
-    open: Mutex<BTreeMap<u32, Open>>,
-    /// Locks that are held while a shard is written.
+    checker: Arc<Checker>,
+    open: Mutex<BTreeMap<u32, OpenShard>>,
     writing: Mutex<BTreeMap<u32, Arc<tokio::sync::Mutex<()>>>>,
-    /// Number of unfinished batches of documents.
-    under_way: AtomicUsize,
+    in_flight: AtomicUsize,
 }
 
 #[derive(Default)]
-struct Open {
+struct OpenShard {
     index: Index,
     /// Documents that the catalog lists as indexed but the index has lost.
     missing: BTreeSet<Document>,
@@ -89,17 +85,13 @@ struct Open {
     exported: Option<(Moment, BTreeSet<Document>)>,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Indexes {
-    fn say(&self, what: impl FnOnce() -> String) {
-        self.judge.log(|| format!("node {}: {}", self.node, what()));
+    fn log(&self, what: impl FnOnce() -> String) {
+        self.checker.log(|| format!("node {}: {}", self.node, what()));
     }
 
-    fn with<T>(&self, shard: u32, work: impl FnOnce(&mut Open) -> T) -> T {
-        work(lock(&self.open).entry(shard).or_default())
+    fn with<T>(&self, shard: u32, work: impl FnOnce(&mut OpenShard) -> T) -> T {
+        work(self.open.lock().entry(shard).or_default())
     }
 
     fn documents(&self, shard: u32) -> BTreeSet<Document> {
@@ -107,13 +99,13 @@ impl Indexes {
     }
 
     fn writing(&self, shard: u32) -> Arc<tokio::sync::Mutex<()>> {
-        Arc::clone(lock(&self.writing).entry(shard).or_default())
+        Arc::clone(self.writing.lock().entry(shard).or_default())
     }
 
     /// Reports an error of the real disk. The simulation does not include such errors.
     fn disk<T>(&self, done: io::Result<T>) -> Result<T, ManagerError> {
         done.map_err(|source| {
-            self.judge.wrong(format!("a folder cannot be used: {source}"));
+            self.checker.fail(format!("a folder cannot be used: {source}"));
             ManagerError::Io { action: "cannot use", path: self.disk.clone(), source }
         })
     }
@@ -123,26 +115,26 @@ impl Indexes {
     }
 }
 
-fn manager_error(right: Right, error: CatalogError) -> ManagerError {
-    let Right { shard, epoch } = right;
+fn manager_error(fence: Fence, error: CatalogError) -> ManagerError {
+    let Fence { shard, epoch } = fence;
     match error {
         CatalogError::Fenced => catalog::CatalogError::Fenced { shard, epoch }.into(),
         CatalogError::Unavailable => ManagerError::CatalogAway,
     }
 }
 
-impl World for Indexes {
-    fn places(&self, shard: u32) -> Places {
-        Places::new(self.disk.clone(), self.disk.join(format!("{shard:04}")), shard)
+impl ShardBackend for Indexes {
+    fn places(&self, shard: u32) -> ShardPaths {
+        ShardPaths::new(self.disk.clone(), self.disk.join(format!("{shard:04}")), shard)
     }
 
     fn is_stopping(&self) -> bool {
         false
     }
 
-    async fn raise_epoch(&self, fence: catalog::Fence) -> Result<(), catalog::CatalogError> {
-        let catalog::Fence { shard, epoch } = fence;
-        match self.catalog.raise_epoch(Right { shard, epoch }).await {
+    async fn raise_epoch(&self, fence: Fence) -> Result<(), catalog::CatalogError> {
+        let Fence { shard, epoch } = fence;
+        match self.catalog.raise_epoch(fence).await {
             Ok(()) => Ok(()),
             Err(CatalogError::Fenced) => Err(catalog::CatalogError::Fenced { shard, epoch }),
             // The caller has a time limit.
@@ -151,11 +143,11 @@ impl World for Indexes {
     }
 
     fn generation(&self, shard: u32) -> Option<u64> {
-        Some(lock(&self.open).get(&shard)?.index.generation())
+        Some(self.open.lock().get(&shard)?.index.generation())
     }
 
     async fn open(&self, shard: u32) -> Result<(), ManagerError> {
-        if !lock(&self.open).get(&shard).is_some_and(|open| open.index.is_open()) {
+        if !self.open.lock().get(&shard).is_some_and(|open| open.index.is_open()) {
             let index = self.read(shard)?;
             self.with(shard, |open| open.index = index);
         }
@@ -170,8 +162,8 @@ impl World for Indexes {
         let before = if was_upload { self.documents(shard) } else { BTreeSet::new() };
         exchange()?;
         let index = self.read(shard)?;
-        self.judge.copied((self.node, shard), &before, index.documents());
-        self.say(|| format!("a copy of shard {shard}: {} documents", index.documents().len()));
+        self.checker.check_copy((self.node, shard), &before, index.documents());
+        self.log(|| format!("a copy of shard {shard}: {} documents", index.documents().len()));
         self.with(shard, |open| (open.index, open.is_upload) = (index, true));
         Ok(())
     }
@@ -181,14 +173,14 @@ impl World for Indexes {
             self.with(shard, |open| (open.index.export(&into), open.index.generation()));
         self.disk(exported)?;
         let documents = self.documents(shard);
-        let begun = self.judge.begin_upload(shard, &documents);
+        let begun = self.checker.begin_upload(shard, &documents);
         self.with(shard, |open| open.exported = Some((begun, documents)));
         Ok(generation)
     }
 
     async fn close(&self, shard: u32) -> Result<(), ManagerError> {
-        lock(&self.open).remove(&shard);
-        self.say(|| format!("closed shard {shard}"));
+        self.open.lock().remove(&shard);
+        self.log(|| format!("closed shard {shard}"));
         Ok(())
     }
 
@@ -197,90 +189,85 @@ impl World for Indexes {
     }
 
     /// Plans to index the documents again that the catalog lists but the index has lost.
-    async fn reconcile(&self, fence: catalog::Fence, _: Vec<String>) -> Result<(), ManagerError> {
-        let right = Right { shard: fence.shard, epoch: fence.epoch };
-        let documents = self.documents(right.shard);
-        let due = self.with(right.shard, |open| open.due.clone());
-        self.judge.restored(right, &due, &documents);
-        let failed = |error| manager_error(right, error);
-        let rows = self.catalog.rows_of(right.shard).await.map_err(failed)?;
+    async fn reconcile(&self, fence: Fence, _: Vec<String>) -> Result<(), ManagerError> {
+        let documents = self.documents(fence.shard);
+        let due = self.with(fence.shard, |open| open.due.clone());
+        self.checker.check_restored(fence, &due, &documents);
+        let failed = |error| manager_error(fence, error);
+        let rows = self.catalog.rows_of(fence.shard).await.map_err(failed)?;
         let missing: BTreeSet<Document> = rows.indexed.difference(&documents).copied().collect();
         for document in &missing {
-            self.catalog.plan(right, *document).await.map_err(failed)?;
+            self.catalog.plan(fence, *document).await.map_err(failed)?;
         }
-        self.with(right.shard, |open| open.missing = missing);
+        self.with(fence.shard, |open| open.missing = missing);
         Ok(())
     }
 
-    async fn show_copy(&self, _: &Shard) -> Result<(), ManagerError> {
+    async fn show_copy(&self, _: &ShardHandle) -> Result<(), ManagerError> {
         // Each search asks the catalog itself.
         Ok(())
     }
 
-    async fn show_newer(&self, _: &Shard) -> Result<(), ManagerError> {
+    async fn show_newer(&self, _: &ShardHandle) -> Result<(), ManagerError> {
         Ok(())
     }
 
-    fn serves(&self, held: &Shard) {
-        self.judge.serves(self.node, Right { shard: held.shard, epoch: held.epoch });
+    fn serves(&self, held: &ShardHandle) {
+        self.checker.serves(self.node, Fence { shard: held.shard, epoch: held.epoch });
     }
 
     fn fenced(&self, shard: u32, _: &ManagerError) {
-        self.say(|| format!("fenced off from shard {shard}"));
+        self.log(|| format!("fenced off from shard {shard}"));
     }
 
-    fn notice(&self, held: &Shard, what: Notice<'_>) {
-        let (shard, right) = (held.shard, Right { shard: held.shard, epoch: held.epoch });
+    fn notice(&self, held: &ShardHandle, what: ShardEvent<'_>) {
+        let (shard, fence) = (held.shard, Fence { shard: held.shard, epoch: held.epoch });
         match what {
-            Notice::Asks { due } => {
-                let due = self.judge.uploads_of(shard, due);
+            ShardEvent::Asks { due } => {
+                let due = self.checker.uploads_of(shard, due);
                 self.with(shard, |open| open.due = due);
             }
-            Notice::FencedOff => self.judge.fenced(right),
-            Notice::Uploaded(manifest) => {
+            ShardEvent::FencedOff => self.checker.fenced(fence),
+            ShardEvent::Uploaded(manifest) => {
                 if let Some((begun, documents)) = self.with(shard, |open| open.exported.take()) {
-                    self.judge.uploaded(right, begun, &documents);
+                    self.checker.uploaded(fence, begun, &documents);
                     let (at, count) = (manifest.position, documents.len());
-                    self.say(|| format!("uploaded shard {shard}, {at}: {count} documents"));
+                    self.log(|| format!("uploaded shard {shard}, {at}: {count} documents"));
                 }
             }
-            Notice::IsCurrent => {
+            ShardEvent::IsCurrent => {
                 let due = self.with(shard, |open| open.due.clone());
-                self.judge.followed((self.node, shard), &due, &self.documents(shard));
+                self.checker.check_current_copy((self.node, shard), &due, &self.documents(shard));
             }
         }
     }
 }
 
 impl Host {
-    pub fn new(parts: Parts) -> Arc<Self> {
-        let Parts { node, disk, cluster, cold, catalog, judge } = parts;
-        let (open, writing, under_way) = Default::default();
-        let indexes = Indexes { node, disk, catalog, judge, open, writing, under_way };
+    pub fn new(parts: HostSetup) -> Arc<Self> {
+        let HostSetup { node, disk, cluster, cold, catalog, checker } = parts;
+        let (open, writing, in_flight) = Default::default();
+        let indexes = Indexes { node, disk, catalog, checker, open, writing, in_flight };
         Arc::new(Self {
             shards: Arc::new(Shards::new(config(cluster, cold))),
             indexes: Arc::new(indexes),
         })
     }
 
-    /// Starts the tasks that upload commits and keep copies up to date.
     pub fn start(&self) {
         let (indexes, shards) = (&self.indexes, &self.shards);
         tokio::spawn(shards::upload(Arc::clone(indexes), Arc::clone(shards)));
         tokio::spawn(shards::follow(Arc::clone(indexes), Arc::clone(shards)));
     }
 
-    /// Returns whether documents are being indexed or uploaded.
     pub fn is_at_work(&self) -> bool {
-        self.indexes.under_way.load(Ordering::Relaxed) > 0 || self.shards.is_uploading()
+        self.indexes.in_flight.load(Ordering::Relaxed) > 0 || self.shards.is_uploading()
     }
 
-    /// Returns the epoch under which this node writes a shard.
     pub fn writes(&self, shard: u32) -> Option<u64> {
         self.shards.serves(shard)
     }
 
-    /// Returns the shards that this node writes, with their epochs.
     pub fn serving(&self) -> BTreeMap<u32, u64> {
         let all = self.shards.all_held();
         let serving = all.iter().filter(|held| held.is_serving());
@@ -288,19 +275,19 @@ impl Host {
     }
 
     /// Adds a document to a shard that is held under an epoch. Once this returns, the document must not be lost.
-    pub async fn add(&self, right: Right, document: Document) -> Result<(), String> {
-        if self.writes(right.shard) != Some(right.epoch) {
+    pub async fn add(&self, fence: Fence, document: Document) -> Result<(), String> {
+        if self.writes(fence.shard) != Some(fence.epoch) {
             return Err("stale epoch".to_owned());
         }
-        let added = self.indexes.catalog.add(right, document).await;
+        let added = self.indexes.catalog.add(fence, document).await;
         added.map_err(|error| format!("{error:?}"))
     }
 
     /// Searches a shard for a caller that knows at least epoch `newest`, like `node::gather::held`. The database is
     /// asked after the search has begun, so the result shows whether a copy is complete.
-    pub async fn read(&self, shard: u32, newest: u64) -> Result<Found, String> {
+    pub async fn read(&self, shard: u32, newest: u64) -> Result<ReadResult, String> {
         let rows = match self.shards.searched_copy(shard) {
-            Some(_) => timeout(CATALOG_PATIENCE, self.indexes.catalog.rows_of(shard)).await,
+            Some(_) => timeout(CATALOG_TIMEOUT, self.indexes.catalog.rows_of(shard)).await,
             None => Ok(Ok(Rows::default())),
         };
         let rows = rows.ok().and_then(Result::ok);
@@ -308,17 +295,16 @@ impl Host {
         match self.shards.searches(shard) {
             Some(epoch) if epoch >= newest => {
                 let is_complete = self.indexes.with(shard, |open| open.missing.is_empty());
-                return Ok(Found { documents, is_complete, epoch: Some(epoch) });
+                return Ok(ReadResult { documents, is_complete, epoch: Some(epoch) });
             }
             Some(_) => return Err("stale epoch".to_owned()),
             None => {}
         }
         let copy = self.shards.searched_copy(shard).ok_or("not served yet")?;
         let has_all = rows.is_some_and(|rows| rows.indexed.is_subset(&documents));
-        Ok(Found { documents, is_complete: has_all && !copy.is_stale, epoch: None })
+        Ok(ReadResult { documents, is_complete: has_all && !copy.is_stale, epoch: None })
     }
 
-    /// Returns the documents of a shard, for checks from outside the node.
     pub fn documents(&self, shard: u32) -> Option<BTreeSet<Document>> {
         self.shards.held(shard).map(|_| self.indexes.documents(shard))
     }
@@ -331,13 +317,13 @@ impl Host {
 
     pub async fn work(&self) {
         for (shard, epoch) in self.serving() {
-            self.index(Right { shard, epoch }).await;
+            self.index(Fence { shard, epoch }).await;
         }
     }
 
-    async fn index(&self, right: Right) {
-        let Right { shard, .. } = right;
-        let is_served = || self.writes(shard) == Some(right.epoch);
+    async fn index(&self, fence: Fence) {
+        let Fence { shard, .. } = fence;
+        let is_served = || self.writes(shard) == Some(fence.epoch);
         let writing = self.indexes.writing(shard);
         let _writing = writing.lock().await;
         let Ok(rows) = self.indexes.catalog.rows_of(shard).await else { return };
@@ -352,22 +338,22 @@ impl Host {
             if !new.is_empty() {
                 open.is_upload = false;
                 if let Err(error) = open.index.commit(&new) {
-                    self.indexes.judge.wrong(format!("an index cannot be written: {error}"));
+                    self.indexes.checker.fail(format!("an index cannot be written: {error}"));
                 }
             }
-            let Open { index, missing, .. } = open;
+            let OpenShard { index, missing, .. } = open;
             missing.retain(|document| !index.documents().contains(document));
         });
         self.shards.upload.notify_one();
-        let _under_way = UnderWay::begin(&self.indexes.under_way);
+        let _in_flight = InFlight::begin(&self.indexes.in_flight);
         for document in planned {
             if !is_served() {
                 return;
             }
-            match self.indexes.catalog.indexed(right, document).await {
+            match self.indexes.catalog.indexed(fence, document).await {
                 Ok(()) => {}
                 Err(CatalogError::Fenced) => {
-                    self.shards.fail(shard, &manager_error(right, CatalogError::Fenced));
+                    self.shards.fail(shard, &manager_error(fence, CatalogError::Fenced));
                     return;
                 }
                 // The document stays planned.
@@ -377,17 +363,16 @@ impl Host {
     }
 }
 
-/// Counts as unfinished until it is dropped.
-struct UnderWay<'a>(&'a AtomicUsize);
+struct InFlight<'a>(&'a AtomicUsize);
 
-impl<'a> UnderWay<'a> {
+impl<'a> InFlight<'a> {
     fn begin(count: &'a AtomicUsize) -> Self {
         count.fetch_add(1, Ordering::Relaxed);
         Self(count)
     }
 }
 
-impl Drop for UnderWay<'_> {
+impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -404,14 +389,14 @@ fn host_error(shard: ShardId, epoch: Epoch, error: &ManagerError) -> HostError {
 impl ShardHost for Host {
     async fn activate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
         let quiet = Arc::new(|_, _| {});
-        let right = (shard.0, epoch.0);
-        match shards::activate(&*self.indexes, &self.shards, right, quiet).await {
+
+        match shards::activate(&*self.indexes, &self.shards, (shard.0, epoch.0), quiet).await {
             Ok(activated) if activated.awaits_catalog => {
                 Err(HostError::Waits("for the database to answer".to_owned()))
             }
             Ok(_) => Ok(()),
             Err(error) => {
-                self.indexes.say(|| format!("shard {shard} cannot be taken over: {error}"));
+                self.indexes.log(|| format!("shard {shard} cannot be taken over: {error}"));
                 Err(host_error(shard, epoch, &error))
             }
         }
@@ -419,8 +404,9 @@ impl ShardHost for Host {
 
     async fn replicate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
         let quiet = Arc::new(|_, _| {});
-        let right = (shard.0, epoch.0);
-        let replicated = shards::replicate(&*self.indexes, &self.shards, right, quiet).await;
+
+        let replicated =
+            shards::replicate(&*self.indexes, &self.shards, (shard.0, epoch.0), quiet).await;
         replicated.map_err(|error| HostError::Failed(error.to_string()))
     }
 

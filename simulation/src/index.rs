@@ -93,7 +93,6 @@ impl Index {
     }
 }
 
-/// Creates a folder, or empties it.
 pub fn empty(folder: &Path) -> io::Result<()> {
     remove(folder)?;
     fs::create_dir_all(folder)

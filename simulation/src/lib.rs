@@ -6,14 +6,13 @@
 
 mod calls;
 mod catalog;
-mod chance;
+mod checker;
 mod client;
+mod cluster;
 mod disk;
-mod ending;
 mod faults;
 mod host;
 mod index;
-mod judge;
 mod machine;
 mod membership;
 pub mod mistakes;
@@ -22,13 +21,13 @@ mod node;
 mod randomness;
 mod recovery;
 mod remote;
+mod rng;
 mod run;
-mod simulation;
+mod shutdown;
 mod store;
 
 pub use run::{Report, run};
 
-/// Returns the seeds that have found bugs before.
 #[expect(clippy::expect_used, reason = "the file is a part of this program")]
 pub fn regressions() -> Vec<u64> {
     let lines = include_str!("regressions.txt").lines().filter(|line| !line.starts_with('#'));

@@ -5,25 +5,24 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 
-use crate::chance::Chance;
-use crate::disk::{Disk, Speed};
-use crate::network::Wire;
+use crate::disk::{Disk, DiskLatency};
+use crate::network::Link;
+use crate::rng::Rng;
 
 /// Rate of a correct clock, in thousandths.
-pub const TRUE_RATE: u64 = 1_000;
-/// Maximum time of a disk access without faults.
-pub const USUAL_ACCESS: Duration = Duration::from_millis(5);
+pub const NORMAL_CLOCK_RATE: u64 = 1_000;
+pub const NORMAL_DISK_LATENCY: Duration = Duration::from_millis(5);
 
-/// A runtime whose clock follows the simulation's.
 pub struct Clock {
     runtime: Runtime,
-    /// Time that its clock still has to advance, in microseconds.
+    /// Time that the clock still has to advance, in microseconds.
     owed: u64,
     rate: u64,
 }
@@ -35,27 +34,26 @@ impl Clock {
             .start_paused(true)
             .build()
             .context("cannot make a runtime")?;
-        Ok(Self { runtime, owed: 0, rate: TRUE_RATE })
+        Ok(Self { runtime, owed: 0, rate: NORMAL_CLOCK_RATE })
     }
 
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.runtime.spawn(task);
     }
 
-    /// Runs the tasks for some simulated time.
-    pub fn go_on(&mut self, while_of: Duration) {
-        let millis = self.owe(while_of);
+    pub fn advance(&mut self, duration: Duration) {
+        let millis = self.owe(duration);
         self.runtime.block_on(async { tokio::time::sleep(millis).await });
     }
 
     /// Advances the clock without running the tasks, as after a pause.
-    pub fn jump(&mut self, while_of: Duration) {
-        let millis = self.owe(while_of);
+    pub fn jump(&mut self, duration: Duration) {
+        let millis = self.owe(duration);
         self.runtime.block_on(async { tokio::time::advance(millis).await });
     }
 
-    fn owe(&mut self, while_of: Duration) -> Duration {
-        self.owed += u64::try_from(while_of.as_millis()).unwrap_or(u64::MAX) * self.rate;
+    fn owe(&mut self, duration: Duration) -> Duration {
+        self.owed += u64::try_from(duration.as_millis()).unwrap_or(u64::MAX) * self.rate;
         let millis = self.owed / 1_000;
         self.owed %= 1_000;
         Duration::from_millis(millis)
@@ -63,55 +61,45 @@ impl Clock {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Doing {
+pub enum MachineState {
     Running,
-    /// The machine has crashed.
-    Down {
-        /// Time of the restart.
-        until: Duration,
-    },
-    /// The processes are stopped.
-    Paused {
-        since: Duration,
-        until: Duration,
-    },
+    Down { until: Duration },
+    Paused { since: Duration, until: Duration },
 }
 
 pub struct Machine {
     /// Number of starts.
     pub life: u64,
-    pub doing: Doing,
-    pub wire: Arc<Wire>,
-    /// The disk of the Raft group.
+    pub state: MachineState,
+    pub link: Arc<Link>,
     pub disk: Disk,
-    /// Speed of that disk.
-    pub speed: Arc<Speed>,
+    pub latency: Arc<DiskLatency>,
     /// Folder for the disk with the shards.
     pub folder: PathBuf,
     /// Rate of the clock, in thousandths.
     pub rate: u64,
     clock: Option<Clock>,
-    chance: Chance,
+    rng: Rng,
 }
 
 impl Machine {
-    pub fn new(wire: Arc<Wire>, folder: PathBuf, mut chance: Chance) -> Self {
-        let speed = Speed::new(chance.fork(), USUAL_ACCESS);
+    pub fn new(link: Arc<Link>, folder: PathBuf, mut rng: Rng) -> Self {
+        let latency = DiskLatency::new(rng.fork(), NORMAL_DISK_LATENCY);
         Self {
             life: 0,
-            doing: Doing::Down { until: Duration::ZERO },
-            wire,
+            state: MachineState::Down { until: Duration::ZERO },
+            link,
             disk: Disk::default(),
-            speed,
+            latency,
             folder,
-            rate: TRUE_RATE,
+            rate: NORMAL_CLOCK_RATE,
             clock: None,
-            chance,
+            rng,
         }
     }
 
     pub fn is_running(&self) -> bool {
-        self.doing == Doing::Running
+        self.state == MachineState::Running
     }
 
     /// Starts a node.
@@ -127,17 +115,16 @@ impl Machine {
         clock.rate = self.rate;
         clock.spawn(software);
         self.clock = Some(clock);
-        self.doing = Doing::Running;
+        self.state = MachineState::Running;
         Ok(())
     }
 
-    /// Cuts the power until a point in time.
     pub fn crash(&mut self, until: Duration) {
-        self.wire.unplug();
+        self.link.unplug();
         // The disk goes first, so that tasks cannot write while they are dropped.
-        self.disk = self.disk.crash(&mut self.chance);
+        self.disk = self.disk.crash(&mut self.rng);
         self.clock = None;
-        self.doing = Doing::Down { until };
+        self.state = MachineState::Down { until };
     }
 
     pub fn lose_disks(&mut self) -> anyhow::Result<()> {
@@ -145,22 +132,20 @@ impl Machine {
         crate::index::empty(&self.folder).context("cannot empty a simulated disk")
     }
 
-    /// Stops all processes until a point in time.
     pub fn pause(&mut self, now: Duration, until: Duration) {
-        self.doing = Doing::Paused { since: now, until };
+        self.state = MachineState::Paused { since: now, until };
     }
 
-    /// Advances the machine to `now`.
     pub fn tick(&mut self, now: Duration, tick: Duration) {
         let Some(clock) = &mut self.clock else { return };
         clock.rate = self.rate;
-        match self.doing {
-            Doing::Running => clock.go_on(tick),
-            Doing::Paused { since, until } if now >= until => {
+        match self.state {
+            MachineState::Running => clock.advance(tick),
+            MachineState::Paused { since, until } if now >= until => {
                 clock.jump(now.saturating_sub(since));
-                self.doing = Doing::Running;
+                self.state = MachineState::Running;
             }
-            Doing::Paused { .. } | Doing::Down { .. } => {}
+            MachineState::Paused { .. } | MachineState::Down { .. } => {}
         }
     }
 }
@@ -169,6 +154,6 @@ pub fn shared<T>(value: T) -> Arc<Mutex<T>> {
     Arc::new(Mutex::new(value))
 }
 
-pub fn look<T: Clone>(shared: &Mutex<T>) -> T {
-    shared.lock().unwrap_or_else(PoisonError::into_inner).clone()
+pub fn cloned<T: Clone>(shared: &Mutex<T>) -> T {
+    shared.lock().clone()
 }

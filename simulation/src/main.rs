@@ -7,17 +7,17 @@ use std::time::Instant;
 use aeterna_simulation::{Report, regressions, run};
 use clap::Parser;
 
-/// Simulates a cluster, its clients and its bad days, as seeds have them.
+/// Simulates a cluster with clients and faults, deterministically for each seed.
 #[derive(Parser)]
 #[command(max_term_width = 100)]
 struct Arguments {
-    /// How many seeds to simulate
+    /// Number of seeds to simulate
     #[arg(long, default_value_t = 100)]
     seeds: u64,
-    /// The first of them
+    /// First seed
     #[arg(long, default_value_t = 1)]
     from: u64,
-    /// The seeds that have found something before, too
+    /// Also simulate the seeds that have found bugs before
     #[arg(long)]
     regressions: bool,
     /// Print the log of each seed
@@ -26,7 +26,7 @@ struct Arguments {
     /// Simulate each seed twice, and compare the logs
     #[arg(long)]
     twice: bool,
-    /// A known mistake to be made, to see that it is found
+    /// Inject a known bug, to check that it is found
     #[cfg(feature = "mistakes")]
     #[arg(long, value_name = "NAME")]
     mistake: Option<aeterna_simulation::mistakes::Mistake>,
@@ -60,7 +60,6 @@ fn main() -> ExitCode {
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Simulates a seed, and says whether all was well.
 fn simulate(seed: u64, arguments: &Arguments) -> bool {
     let times = if arguments.twice { 2 } else { 1 };
     let reports: anyhow::Result<Vec<Report>> = (0..times).map(|_| run(seed)).collect();

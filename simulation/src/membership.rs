@@ -2,7 +2,7 @@
 //! random choice of peers does not follow from the seed.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{Electorate, RaftId};
@@ -10,42 +10,38 @@ use aeterna_cluster::gossip::Liveness;
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::supervisor::MembershipApi;
 use aeterna_cluster::supervisor::view::{PeerView, PeersView};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-/// Interval of the heartbeats.
 pub const INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Facts {
+pub struct NodeReport {
     /// Grows with each start.
     pub generation: u64,
     /// Grows with each interval.
     pub heartbeat: u64,
-    /// The id of its disk.
     pub raft_id: u64,
     /// The newest committed voters that the node has heard of.
     pub electorate: Option<Electorate>,
-    /// Whether the node can take shards.
     pub ready: bool,
-    /// Whether the node is about to stop.
     pub draining: bool,
-    /// Whether the node has announced its departure.
     pub left: bool,
     pub map_version: u64,
     /// The shards that the node serves, with their sizes in bytes.
     pub serving: BTreeMap<u32, u64>,
 }
 
-struct Known {
-    facts: Facts,
+struct Peer {
+    facts: NodeReport,
     since: Instant,
     /// Whether this node has seen the heartbeat grow. Until then, the other node may have died long ago.
     is_seen: bool,
 }
 
-struct State {
-    known: BTreeMap<NodeName, Known>,
+struct Peers {
+    known: BTreeMap<NodeName, Peer>,
     view: Arc<PeersView>,
     made: Instant,
 }
@@ -53,35 +49,33 @@ struct State {
 pub struct Heartbeats {
     me: NodeName,
     timeout: Duration,
-    state: Mutex<State>,
+    state: Mutex<Peers>,
 }
 
 impl Heartbeats {
     pub fn new(me: NodeName, timeout: Duration) -> Arc<Self> {
-        let state = State { known: BTreeMap::new(), view: Arc::default(), made: Instant::now() };
+        let state = Peers { known: BTreeMap::new(), view: Arc::default(), made: Instant::now() };
         Arc::new(Self { me, timeout, state: Mutex::new(state) })
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records this node's facts. Returns the message to send, which also has the known facts of all other nodes.
-    pub fn beat(&self, mine: Facts) -> Vec<u8> {
-        let mut state = self.lock();
+    pub fn beat(&self, mine: NodeReport) -> Vec<u8> {
+        let mut state = self.state.lock();
         state.take(&self.me, mine);
-        let told: BTreeMap<&NodeName, &Facts> =
+        let message: BTreeMap<&NodeName, &NodeReport> =
             state.known.iter().map(|(name, known)| (name, &known.facts)).collect();
         // Plain data can always be serialised.
-        let told = serde_json::to_vec(&told).unwrap_or_default();
+        let message = serde_json::to_vec(&message).unwrap_or_default();
         self.renew(&mut state);
-        told
+        message
     }
 
-    pub fn hear(&self, told: &[u8]) {
-        let Ok(told) = serde_json::from_slice::<BTreeMap<NodeName, Facts>>(told) else { return };
-        let mut state = self.lock();
-        for (name, facts) in told {
+    pub fn on_heartbeat(&self, message: &[u8]) {
+        let Ok(message) = serde_json::from_slice::<BTreeMap<NodeName, NodeReport>>(message) else {
+            return;
+        };
+        let mut state = self.state.lock();
+        for (name, facts) in message {
             if name != self.me {
                 state.take(&name, facts);
             }
@@ -89,7 +83,7 @@ impl Heartbeats {
         self.renew(&mut state);
     }
 
-    fn renew(&self, state: &mut State) {
+    fn renew(&self, state: &mut Peers) {
         let now = Instant::now();
         let view = state.known.iter().map(|(name, known)| {
             let age = match *name == self.me {
@@ -102,7 +96,7 @@ impl Heartbeats {
         state.made = now;
     }
 
-    fn view_of(&self, name: &NodeName, known: &Known, age: Duration) -> PeerView {
+    fn view_of(&self, name: &NodeName, known: &Peer, age: Duration) -> PeerView {
         let facts = &known.facts;
         let liveness = if facts.left {
             Liveness::Left
@@ -134,19 +128,19 @@ impl Heartbeats {
     }
 }
 
-impl State {
-    fn take(&mut self, name: &NodeName, facts: Facts) {
+impl Peers {
+    fn take(&mut self, name: &NodeName, facts: NodeReport) {
         let now = Instant::now();
         match self.known.get_mut(name) {
             None => {
-                self.known.insert(name.clone(), Known { facts, since: now, is_seen: false });
+                self.known.insert(name.clone(), Peer { facts, since: now, is_seen: false });
             }
             Some(known) => {
                 let was = (known.facts.generation, known.facts.heartbeat);
                 let is = (facts.generation, facts.heartbeat);
                 if is > was {
                     let is_seen = known.is_seen || is.0 == was.0;
-                    *known = Known { facts, since: now, is_seen };
+                    *known = Peer { facts, since: now, is_seen };
                 }
             }
         }
@@ -155,7 +149,7 @@ impl State {
 
 impl MembershipApi for Heartbeats {
     fn peers(&self) -> Arc<PeersView> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if Instant::now().saturating_duration_since(state.made) >= INTERVAL / 2 {
             self.renew(&mut state);
         }

@@ -11,13 +11,12 @@ pub enum Mistake {
     NoEpochCheck,
     /// Votes are granted before they are on disk.
     VoteNotSynced,
-    /// A node that sees no other before itself in the gossip creates a Raft group without a claim.
+    /// The node with the first name in its gossip view creates a Raft group without a claim.
     BootstrapFromGossip,
     /// A former owner can still upload after another node has taken the shard over.
     LateUpload,
     /// Nodes that stop together do not wait until others have their votes.
     VotesTakenAlong,
-    /// A bug in `aeterna_repo::shards`.
     Shards(OfShards),
 }
 
@@ -55,16 +54,15 @@ impl ValueEnum for Mistake {
 
 #[cfg(feature = "mistakes")]
 mod chosen {
-    use std::sync::Mutex;
-
     use aeterna_repo::shards::mistakes::make as make_with_shards;
+    use parking_lot::Mutex;
 
     use super::Mistake;
 
     static MADE: Mutex<Option<Mistake>> = Mutex::new(None);
 
     fn made() -> Option<Mistake> {
-        *MADE.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+        *MADE.lock()
     }
 
     pub fn is_made(mistake: Mistake) -> bool {
@@ -73,7 +71,7 @@ mod chosen {
 
     /// Chooses the bug for all simulations of this process.
     pub fn make(mistake: Option<Mistake>) {
-        *MADE.lock().unwrap_or_else(std::sync::PoisonError::into_inner) = mistake;
+        *MADE.lock() = mistake;
         let is = |one| mistake == Some(one);
         aeterna_cluster::consensus::forget_to_sync_votes(is(Mistake::VoteNotSynced));
         aeterna_cluster::supervisor::take_votes_along(is(Mistake::VotesTakenAlong));

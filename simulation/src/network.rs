@@ -4,9 +4,10 @@
 //! so that it can be paused or have a wrong clock while its packets are on their way.
 
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use turmoil::net::UdpSocket;
 
@@ -15,20 +16,18 @@ const MAX_PACKET: usize = 1 << 20;
 
 #[derive(Clone, Debug)]
 pub struct Packet {
-    /// The number of the receiving node.
     pub to: usize,
     pub bytes: Bytes,
 }
 
 /// A node's connection to the network, which survives its crashes.
-pub struct Wire {
+pub struct Link {
     outgoing: UnboundedSender<Packet>,
     /// `None` while the node is down.
     incoming: Mutex<Option<UnboundedSender<Bytes>>>,
 }
 
-impl Wire {
-    /// Sends a packet, which may be lost.
+impl Link {
     pub fn send(&self, packet: Packet) {
         // The receiver exists until the simulation ends.
         let _ = self.outgoing.send(packet);
@@ -37,17 +36,16 @@ impl Wire {
     /// Starts to receive packets, in place of the previous receiver.
     pub fn listen(&self) -> UnboundedReceiver<Bytes> {
         let (sender, receiver) = unbounded_channel();
-        *self.incoming.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
+        *self.incoming.lock() = Some(sender);
         receiver
     }
 
-    /// Discards packets from now on.
     pub fn unplug(&self) {
-        *self.incoming.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.incoming.lock() = None;
     }
 
     fn deliver(&self, bytes: Bytes) {
-        if let Some(incoming) = &*self.incoming.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(incoming) = &*self.incoming.lock() {
             let _ = incoming.send(bytes);
         }
     }
@@ -58,26 +56,25 @@ pub fn host_name(number: usize) -> String {
     format!("node-{number}")
 }
 
-/// Creates the connections of this many nodes.
-pub fn connect(simulation: &mut turmoil::Sim<'_>, nodes: usize) -> Vec<Arc<Wire>> {
-    let mut wires = Vec::new();
+pub fn connect(simulation: &mut turmoil::Sim<'_>, nodes: usize) -> Vec<Arc<Link>> {
+    let mut links = Vec::new();
     for number in 0..nodes {
         let (outgoing, packets) = unbounded_channel();
-        let wire = Arc::new(Wire { outgoing, incoming: Mutex::default() });
-        wires.push(Arc::clone(&wire));
+        let link = Arc::new(Link { outgoing, incoming: Mutex::default() });
+        links.push(Arc::clone(&link));
         let packets = Mutex::new(Some(packets));
         simulation.host(host_name(number), move || {
-            let packets = packets.lock().unwrap_or_else(PoisonError::into_inner).take();
-            carry(nodes, packets, Arc::clone(&wire))
+            let packets = packets.lock().take();
+            carry(nodes, packets, Arc::clone(&link))
         });
     }
-    wires
+    links
 }
 
 async fn carry(
     nodes: usize,
     packets: Option<UnboundedReceiver<Packet>>,
-    wire: Arc<Wire>,
+    link: Arc<Link>,
 ) -> turmoil::Result {
     let mut packets = packets.ok_or("the network is never restarted")?;
     let socket = UdpSocket::bind((IpAddr::V4(Ipv4Addr::UNSPECIFIED), PORT)).await?;
@@ -95,7 +92,7 @@ async fn carry(
             }
             received = socket.recv_from(&mut buffer) => {
                 let (length, _) = received?;
-                wire.deliver(Bytes::copy_from_slice(&buffer[..length]));
+                link.deliver(Bytes::copy_from_slice(&buffer[..length]));
             }
         }
     }

@@ -2,7 +2,7 @@
 //! simulated machines and services.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
@@ -13,33 +13,31 @@ use aeterna_cluster::shard_map::Command;
 use aeterna_cluster::supervisor::rules::Rules;
 use aeterna_cluster::supervisor::{MembershipApi, Parts, Supervisor, SupervisorConfig};
 use aeterna_proto::{ProposeRequest, RaftRequest, ShardMapRequest};
+use aeterna_repo::catalog::Fence;
 use aeterna_repo::cold_storage::{ClusterClaim, ColdLimits, ColdStorage};
 use async_trait::async_trait;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use uuid::Uuid;
 
-use crate::calls::{Answer, Calls, Method, number_of};
-use crate::catalog::{Catalog, Document, Right};
-use crate::disk::{Disk, Speed};
-use crate::ending::{self, Ending, Stage};
+use crate::calls::{Calls, Handler, Method, number_of};
+use crate::catalog::{Catalog, Document};
+use crate::checker::Checker;
+use crate::disk::{Disk, DiskLatency};
 use crate::host::{self, Host};
-use crate::judge::Judge;
-use crate::membership::{Facts, Heartbeats, INTERVAL};
+use crate::membership::{Heartbeats, INTERVAL, NodeReport};
 use crate::mistakes::{Mistake, is_made};
-use crate::network::{Wire, host_name};
+use crate::network::{Link, host_name};
+use crate::shutdown::{self, Shutdown, ShutdownPhase};
 use crate::store::Store;
 
-/// Time without a heartbeat after which a node is dead.
 pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(4);
-/// Interval between rounds of indexing.
-const WORK_EVERY: Duration = Duration::from_millis(300);
-/// Time limit for a forwarded request.
+const INDEX_INTERVAL: Duration = Duration::from_millis(300);
 const FORWARD_DEADLINE: Duration = Duration::from_secs(3);
-/// Time limit for a change of the shard map that an operator requests.
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
 /// Delay between attempts at steps without which a node cannot start.
 const RETRY: Duration = Duration::from_millis(500);
@@ -52,48 +50,41 @@ pub struct Size {
     pub copies: usize,
 }
 
-/// The input for one start of a node.
 pub struct Setup {
     pub number: usize,
     /// Grows with each start.
     pub life: u64,
     pub size: Size,
-    /// The disk of the Raft group.
     pub disk: Disk,
-    /// Speed of that disk.
-    pub speed: Arc<Speed>,
+    pub latency: Arc<DiskLatency>,
     /// How often the Raft group has been recreated, according to cold storage.
     pub incarnation: u32,
-    /// Folder of the shards.
     pub folder: PathBuf,
     /// The disk's identity and its record of the cluster's claim.
     pub known: Arc<Mutex<KnownClaim>>,
     /// Minimum time without a leader before the node becomes a candidate.
     pub election: Duration,
-    pub wire: Arc<Wire>,
+    pub link: Arc<Link>,
     pub packets: UnboundedReceiver<Bytes>,
     pub store: Arc<Store>,
     pub catalog: Catalog,
-    pub judge: Arc<Judge>,
+    pub checker: Arc<Checker>,
 }
 
-/// A disk's record of the cluster's claim.
 #[derive(Clone, Debug)]
 pub struct KnownClaim {
-    /// Identifies the disk.
     pub token: u64,
     /// `None` before the node has joined the cluster.
     pub claim: Option<ClusterClaim>,
 }
 
 #[derive(Clone)]
-pub struct Life {
+pub struct RunningNode {
     pub consensus: Arc<Consensus>,
     pub router: Arc<Router>,
     pub host: Arc<Host>,
     pub supervisor: Arc<Supervisor>,
-    /// Progress of an orderly stop.
-    pub ending: Arc<Ending>,
+    pub ending: Arc<Shutdown>,
 }
 
 /// Returns limits with short times, because a simulation lasts only minutes.
@@ -133,15 +124,15 @@ fn name_of(number: usize) -> NodeName {
 }
 
 /// Runs a node until it crashes or stops. `begun` is set once the node takes part in the cluster.
-pub async fn run(setup: Setup, begun: Arc<Mutex<Option<Life>>>) {
-    let Setup { number, life, size, judge, .. } = &setup;
+pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
+    let Setup { number, life, size, checker, .. } = &setup;
     let name = name_of(*number);
     let cold = match ColdStorage::over(Arc::clone(&setup.store) as _, "", limits()) {
         Ok(cold) => cold,
-        Err(error) => return judge.wrong(format!("cold storage cannot be opened: {error}")),
+        Err(error) => return checker.fail(format!("cold storage cannot be opened: {error}")),
     };
     let heartbeats = Heartbeats::new(name.clone(), HEARTBEAT_TIMEOUT);
-    let calls = Calls::new(*number, *life, Arc::clone(&setup.wire));
+    let calls = Calls::new(*number, *life, Arc::clone(&setup.link));
     let (claim, is_founder) = claim(&setup, &cold).await;
     // A recreated group already has its map.
     let is_founder = is_founder && setup.incarnation == 0;
@@ -158,14 +149,14 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<Life>>>) {
     config.rpc_timeout = Duration::from_millis(1_500);
     let database = match setup.disk.open() {
         Ok(database) => database,
-        Err(error) => return judge.wrong(format!("{name} cannot open its disk: {error}")),
+        Err(error) => return checker.fail(format!("{name} cannot open its disk: {error}")),
     };
     let transport = Arc::clone(&calls);
-    let speed = Arc::clone(&setup.speed);
-    let opened = Consensus::open_paced(config, transport, database, speed as _).await;
+    let latency = Arc::clone(&setup.latency);
+    let opened = Consensus::open_paced(config, transport, database, latency as _).await;
     let consensus = match opened {
         Ok(consensus) => Arc::new(consensus),
-        Err(error) => return judge.wrong(format!("{name} cannot open its log: {error}")),
+        Err(error) => return checker.fail(format!("{name} cannot open its log: {error}")),
     };
     let membership: Arc<dyn MembershipApi> = Arc::clone(&heartbeats) as _;
     let peers = Arc::clone(&calls);
@@ -176,13 +167,13 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<Life>>>) {
         Arc::clone(&membership),
         Arc::clone(&peers) as _,
     );
-    let host = Host::new(host::Parts {
+    let host = Host::new(host::HostSetup {
         node: *number,
         disk: setup.folder.clone(),
         cluster: (claim.cluster, claim.shards),
         cold,
         catalog: setup.catalog.clone(),
-        judge: Arc::clone(judge),
+        checker: Arc::clone(checker),
     });
     let config = SupervisorConfig { rules: rules(*size), ..SupervisorConfig::default() };
     let supervisor = Arc::new(Supervisor::start(
@@ -195,36 +186,36 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<Life>>>) {
             router: Arc::clone(&router),
         },
     ));
-    let ending = Ending::begin();
-    let lives = Life { consensus, router, host, supervisor, ending };
+    let ending = Shutdown::begin();
+    let running = RunningNode { consensus, router, host, supervisor, ending };
     let node = Node {
         answers: Answers {
-            consensus: Arc::clone(&lives.consensus),
-            router: Arc::clone(&lives.router),
-            proposals: Arc::clone(lives.supervisor.proposals()),
+            consensus: Arc::clone(&running.consensus),
+            router: Arc::clone(&running.router),
+            proposals: Arc::clone(running.supervisor.proposals()),
         },
-        life: lives.clone(),
+        life: running.clone(),
         calls: Arc::clone(&calls),
         heartbeats: Arc::clone(&heartbeats),
     };
-    *begun.lock().unwrap_or_else(PoisonError::into_inner) = Some(lives.clone());
-    judge.log(|| format!("{name} takes part as disk {}", lives.consensus.raft_id()));
+    *begun.lock() = Some(running.clone());
+    checker.log(|| format!("{name} takes part as disk {}", running.consensus.raft_id()));
     let seen = Arc::clone(&heartbeats);
-    tokio::spawn(beat(*number, *life, size.nodes, lives.clone(), Arc::clone(&calls), heartbeats));
-    tokio::spawn(ending::run(lives.clone(), *number, Arc::clone(judge)));
-    tokio::spawn(work(Arc::clone(&lives.host)));
-    lives.host.start();
+    tokio::spawn(beat(*number, *life, size.nodes, running.clone(), Arc::clone(&calls), heartbeats));
+    tokio::spawn(shutdown::run(running.clone(), *number, Arc::clone(checker)));
+    tokio::spawn(work(Arc::clone(&running.host)));
+    running.host.start();
     if is_made(Mistake::BootstrapFromGossip) {
-        tokio::spawn(found_if_first(lives.clone(), Arc::clone(&seen)));
+        tokio::spawn(found_if_first(running.clone(), Arc::clone(&seen)));
     } else if is_founder {
-        tokio::spawn(found(Arc::clone(&lives.consensus)));
+        tokio::spawn(found(Arc::clone(&running.consensus)));
     }
     calls.serve(setup.packets, Arc::new(node)).await;
 }
 
 /// Returns the cluster's claim, as `node::cluster::start` does, and whether this disk founded the cluster.
 async fn claim(setup: &Setup, cold: &ColdStorage) -> (ClusterClaim, bool) {
-    let known = || setup.known.lock().unwrap_or_else(PoisonError::into_inner);
+    let known = || setup.known.lock();
     let KnownClaim { token, claim } = known().clone();
     if let Some(claim) = claim {
         let is_founder = claim.founder == token;
@@ -253,8 +244,8 @@ async fn claim(setup: &Setup, cold: &ColdStorage) -> (ClusterClaim, bool) {
     }
 }
 
-/// The deliberate bug of creating a Raft group because of the gossip.
-async fn found_if_first(life: Life, heartbeats: Arc<Heartbeats>) {
+/// Deliberate bug: founds the Raft group based on the gossip view.
+async fn found_if_first(life: RunningNode, heartbeats: Arc<Heartbeats>) {
     sleep(4 * INTERVAL).await;
     if heartbeats.peers().keys().next() == Some(life.router.me()) {
         found(life.consensus).await;
@@ -271,7 +262,7 @@ async fn beat(
     number: usize,
     generation: u64,
     nodes: usize,
-    life: Life,
+    life: RunningNode,
     calls: Arc<Calls>,
     heartbeats: Arc<Heartbeats>,
 ) {
@@ -282,19 +273,19 @@ async fn beat(
         ticks.tick().await;
         heartbeat += 1;
         let serving = life.host.serving().into_keys().map(|shard| (shard, 1)).collect();
-        let told = heartbeats.beat(Facts {
+        let message = heartbeats.beat(NodeReport {
             generation,
             heartbeat,
             raft_id: life.consensus.raft_id().0,
             electorate: Some(life.consensus.status().electorate).filter(|known| known.is_settled),
             ready: true,
-            draining: life.ending.is(Stage::Draining),
-            left: life.ending.is(Stage::Left),
+            draining: life.ending.is(ShutdownPhase::Draining),
+            left: life.ending.is(ShutdownPhase::Left),
             map_version: life.router.map().version(),
             serving,
         });
         for other in (0..nodes).filter(|other| *other != number) {
-            calls.tell(other, &told);
+            calls.send_heartbeat(other, &message);
         }
     }
 }
@@ -302,13 +293,12 @@ async fn beat(
 async fn work(host: Arc<Host>) {
     loop {
         host.work().await;
-        sleep(WORK_EVERY).await;
+        sleep(INDEX_INTERVAL).await;
     }
 }
 
-/// A request for a shard, from a client or another node.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Asked {
+pub struct ShardRequest {
     pub shard: u32,
     /// The document to add; `None` to read.
     pub document: Option<Document>,
@@ -319,11 +309,10 @@ pub struct Asked {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Answered {
+pub struct ShardResponse {
     /// The epoch under which the shard was served; `None` from a copy.
     pub epoch: Option<u64>,
     pub documents: Vec<Document>,
-    /// Whether these are all documents.
     pub is_complete: bool,
 }
 
@@ -335,14 +324,14 @@ pub struct Move {
 
 struct Node {
     answers: Answers,
-    life: Life,
+    life: RunningNode,
     calls: Arc<Calls>,
     heartbeats: Arc<Heartbeats>,
 }
 
 impl Node {
     /// Forwards a request to the shard's owner. If the owner has changed, tries again with a newer map.
-    async fn route(&self, asked: Asked) -> Result<Answered, String> {
+    async fn route(&self, asked: ShardRequest) -> Result<ShardResponse, String> {
         let version = self.life.router.map().version();
         match self.route_once(asked).await {
             Err(why) if why.contains("stale epoch") => {
@@ -354,11 +343,13 @@ impl Node {
         }
     }
 
-    async fn route_once(&self, asked: Asked) -> Result<Answered, String> {
+    async fn route_once(&self, asked: ShardRequest) -> Result<ShardResponse, String> {
         let owner = self.life.router.owner(ShardId(asked.shard));
         if asked.document.is_some() {
             let owner = owner.map_err(|error| error.to_string())?;
-            return self.ask(&owner.target, Asked { epoch: Some(owner.epoch.0), ..asked }).await;
+            return self
+                .ask(&owner.target, ShardRequest { epoch: Some(owner.epoch.0), ..asked })
+                .await;
         }
         let (mut holders, epoch) = self.life.router.holders(ShardId(asked.shard));
         if asked.hedges {
@@ -369,16 +360,16 @@ impl Node {
         }
         let mut why = owner.err().map(|error| error.to_string());
         for holder in holders {
-            match self.ask(&holder, Asked { epoch: Some(epoch.0), ..asked }).await {
+            match self.ask(&holder, ShardRequest { epoch: Some(epoch.0), ..asked }).await {
                 Ok(answered) => return Ok(answered),
-                // The first holder's error tells the most, since it should have had the shard.
+                // The first holder should have had the shard, so its error is the most useful.
                 Err(error) => _ = why.get_or_insert(error),
             }
         }
         Err(why.unwrap_or_else(|| "nobody holds it".to_owned()))
     }
 
-    async fn ask(&self, target: &Target, asked: Asked) -> Result<Answered, String> {
+    async fn ask(&self, target: &Target, asked: ShardRequest) -> Result<ShardResponse, String> {
         if target.name == *self.life.router.me() {
             return self.own(asked).await;
         }
@@ -393,17 +384,21 @@ impl Node {
         }
     }
 
-    async fn own(&self, asked: Asked) -> Result<Answered, String> {
+    async fn own(&self, asked: ShardRequest) -> Result<ShardResponse, String> {
         let epoch = asked.epoch.ok_or("no epoch is named")?;
         if let Some(document) = asked.document {
-            self.life.host.add(Right { shard: asked.shard, epoch }, document).await?;
-            return Ok(Answered { epoch: Some(epoch), documents: Vec::new(), is_complete: true });
+            self.life.host.add(Fence { shard: asked.shard, epoch }, document).await?;
+            return Ok(ShardResponse {
+                epoch: Some(epoch),
+                documents: Vec::new(),
+                is_complete: true,
+            });
         }
         let map = self.life.router.map();
         let newest = map.shard(ShardId(asked.shard)).map_or(0, |shard| shard.epoch.0).max(epoch);
         let found = self.life.host.read(asked.shard, newest).await?;
         let documents = found.documents.into_iter().collect();
-        Ok(Answered { epoch: found.epoch, documents, is_complete: found.is_complete })
+        Ok(ShardResponse { epoch: found.epoch, documents, is_complete: found.is_complete })
     }
 }
 
@@ -428,7 +423,7 @@ fn encoded<E: std::fmt::Display>(answer: Result<impl Message, E>) -> Result<Vec<
 }
 
 #[async_trait]
-impl Answer for Node {
+impl Handler for Node {
     async fn answer(&self, _from: usize, method: Method, body: Bytes) -> Result<Vec<u8>, String> {
         let unreadable = |error: prost::DecodeError| error.to_string();
         match method {
@@ -450,7 +445,8 @@ impl Answer for Node {
                 self.move_shard(wanted).await.map(String::into_bytes)
             }
             Method::Add | Method::Read | Method::ForwardedAdd | Method::ForwardedRead => {
-                let asked: Asked = serde_json::from_slice(&body).map_err(|e| e.to_string())?;
+                let asked: ShardRequest =
+                    serde_json::from_slice(&body).map_err(|e| e.to_string())?;
                 let answered = match method {
                     Method::ForwardedAdd | Method::ForwardedRead => self.own(asked).await?,
                     _ => self.route(asked).await?,
@@ -460,7 +456,7 @@ impl Answer for Node {
         }
     }
 
-    fn hear(&self, _from: usize, body: &[u8]) {
-        self.heartbeats.hear(body);
+    fn on_heartbeat(&self, _from: usize, body: &[u8]) {
+        self.heartbeats.on_heartbeat(body);
     }
 }

@@ -12,14 +12,13 @@ use anyhow::Context;
 use async_trait::async_trait;
 
 use crate::disk::Disk;
-use crate::store::Shelf;
+use crate::store::Bucket;
 
-/// A disk without delays.
 #[derive(Debug)]
-struct AtOnce;
+struct NoDelay;
 
 #[async_trait]
-impl Pace for AtOnce {
+impl Pace for NoDelay {
     async fn turn(&self) {}
 }
 
@@ -29,20 +28,18 @@ pub struct Survivor {
     pub claim: ClusterClaim,
     /// The newest shard map of a running node.
     pub heard: Option<Arc<ShardMap>>,
-    /// The new incarnation of the group.
     pub number: u32,
     pub epochs: BTreeMap<u32, u64>,
-    pub shelf: Shelf,
+    pub bucket: Bucket,
 }
 
 impl Survivor {
-    /// Recreates the group, and returns the disk that has it.
     pub fn recover(self) -> anyhow::Result<Disk> {
-        let Self { node, disk, claim, heard, number, epochs, shelf } = self;
+        let Self { node, disk, claim, heard, number, epochs, bucket } = self;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
         let made = Disk::default();
         let open = |disk: &Disk| -> anyhow::Result<RaftDisk> {
-            Ok(RaftDisk::open_paced(disk.open()?, Arc::new(AtOnce))?)
+            Ok(RaftDisk::open_paced(disk.open()?, Arc::new(NoDelay))?)
         };
         let (old, new) = (open(&disk)?, open(&made)?);
         runtime.block_on(async {
@@ -50,7 +47,7 @@ impl Survivor {
             let on_disk = remains.as_ref().and_then(|remains| remains.map.clone());
             let heard = heard.map(|map| ShardMap::clone(&map));
             let known = on_disk.into_iter().chain(heard).max_by_key(ShardMap::version);
-            let cold = ColdStorage::over(shelf, "", ColdLimits::default())?;
+            let cold = ColdStorage::over(bucket, "", ColdLimits::default())?;
             let mut highest: BTreeMap<ShardId, Epoch> = BTreeMap::new();
             for (shard, epoch) in epochs.into_iter().chain(cold.highest_epochs().await?) {
                 let known = highest.entry(ShardId(shard)).or_default();

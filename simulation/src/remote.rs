@@ -2,17 +2,16 @@
 //! carried out without an answer. Once sent, it is carried out even if the sender crashes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
-use crate::chance::Chance;
+use crate::rng::Rng;
 
-/// The reliability of a connection.
 #[derive(Clone, Copy, Debug)]
-pub struct Weather {
+pub struct LinkQuality {
     /// Maximum latency of a request, and of its answer.
     pub latency: Duration,
     /// Requests per thousand that fail immediately.
@@ -27,9 +26,8 @@ pub struct Weather {
     pub delay: Duration,
 }
 
-impl Weather {
-    /// All requests are answered soon.
-    pub const FAIR: Self = Self {
+impl LinkQuality {
+    pub const HEALTHY: Self = Self {
         latency: Duration::from_millis(40),
         refused: 0,
         lost: 0,
@@ -41,19 +39,18 @@ impl Weather {
 
 type Request = Box<dyn FnOnce() + Send>;
 
-struct State {
-    chance: Chance,
-    weather: Weather,
-    /// Nodes without a connection.
+struct Requests {
+    rng: Rng,
+    quality: LinkQuality,
     cut: BTreeSet<usize>,
     now: Duration,
     sent: u64,
     /// By time of arrival and order of sending.
-    under_way: BTreeMap<(Duration, u64), Request>,
+    in_flight: BTreeMap<(Duration, u64), Request>,
 }
 
 pub struct Remote {
-    state: Mutex<State>,
+    state: Mutex<Requests>,
 }
 
 /// There was an error instead of an answer. The request may have been carried out.
@@ -61,29 +58,24 @@ pub struct Remote {
 pub struct NoAnswer;
 
 impl Remote {
-    pub fn new(chance: Chance) -> Self {
-        let state = State {
-            chance,
-            weather: Weather::FAIR,
+    pub fn new(rng: Rng) -> Self {
+        let state = Requests {
+            rng,
+            quality: LinkQuality::HEALTHY,
             cut: BTreeSet::new(),
             now: Duration::ZERO,
             sent: 0,
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
         };
         Self { state: Mutex::new(state) }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn set_quality(&self, quality: LinkQuality) {
+        self.state.lock().quality = quality;
     }
 
-    pub fn set_weather(&self, weather: Weather) {
-        self.lock().weather = weather;
-    }
-
-    /// Cuts or restores a node's connection.
     pub fn set_cut(&self, node: usize, is_cut: bool) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if is_cut {
             state.cut.insert(node);
         } else {
@@ -91,13 +83,12 @@ impl Remote {
         }
     }
 
-    /// Carries out all requests that have arrived by now.
     pub fn arrive(&self, now: Duration) {
         loop {
             let request = {
-                let mut state = self.lock();
+                let mut state = self.state.lock();
                 state.now = now;
-                match state.under_way.first_entry() {
+                match state.in_flight.first_entry() {
                     Some(first) if first.key().0 <= now => first.remove(),
                     _ => return,
                 }
@@ -132,22 +123,22 @@ impl Remote {
         node: usize,
         request: impl FnOnce() -> T + Send + 'static,
     ) -> Result<Option<(oneshot::Receiver<T>, Duration)>, NoAnswer> {
-        let mut state = self.lock();
-        let (weather, now) = (state.weather, state.now);
+        let mut state = self.state.lock();
+        let (quality, now) = (state.quality, state.now);
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        let mut there = state.chance.millis(1, millis(weather.latency));
-        let back = state.chance.millis(0, millis(weather.latency));
-        if state.chance.permille(weather.delayed) {
-            there += state.chance.millis(0, millis(weather.delay));
+        let mut there = state.rng.millis(1, millis(quality.latency));
+        let back = state.rng.millis(0, millis(quality.latency));
+        if state.rng.permille(quality.delayed) {
+            there += state.rng.millis(0, millis(quality.delay));
         }
-        if state.chance.permille(weather.refused) {
+        if state.rng.permille(quality.refused) {
             return Err(NoAnswer);
         }
-        if state.chance.permille(weather.lost) || state.cut.contains(&node) {
+        if state.rng.permille(quality.lost) || state.cut.contains(&node) {
             return Ok(None);
         }
         let (sender, answer) = oneshot::channel();
-        let is_unanswered = state.chance.permille(weather.unanswered);
+        let is_unanswered = state.rng.permille(quality.unanswered);
         let request: Request = Box::new(move || {
             let done = request();
             if !is_unanswered {
@@ -157,7 +148,7 @@ impl Remote {
         });
         let order = state.sent;
         state.sent += 1;
-        state.under_way.insert((now + there, order), request);
+        state.in_flight.insert((now + there, order), request);
         Ok(Some((answer, back)))
     }
 }

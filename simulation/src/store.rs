@@ -15,27 +15,25 @@ use object_store::{
 
 use crate::remote::{NoAnswer, Remote};
 
-/// The stored objects.
-pub type Shelf = Arc<InMemory>;
+pub type Bucket = Arc<InMemory>;
 
-/// The connection of one node to the object store.
 pub struct Store {
     node: usize,
-    shelf: Shelf,
+    bucket: Bucket,
     remote: Arc<Remote>,
 }
 
 impl Store {
-    pub fn new(node: usize, shelf: Shelf, remote: Arc<Remote>) -> Arc<Self> {
-        Arc::new(Self { node, shelf, remote })
+    pub fn new(node: usize, bucket: Bucket, remote: Arc<Remote>) -> Arc<Self> {
+        Arc::new(Self { node, bucket, remote })
     }
 
     async fn call<T: Send + 'static>(
         &self,
-        work: impl FnOnce(Shelf) -> Option<Result<T>> + Send + 'static,
+        work: impl FnOnce(Bucket) -> Option<Result<T>> + Send + 'static,
     ) -> Result<T> {
-        let shelf = Arc::clone(&self.shelf);
-        match self.remote.call(self.node, move || work(shelf)).await {
+        let bucket = Arc::clone(&self.bucket);
+        match self.remote.call(self.node, move || work(bucket)).await {
             Ok(Some(result)) => result,
             Ok(None) | Err(NoAnswer) => {
                 Err(Error::Generic { store: "simulated", source: "it is not in the mood".into() })
@@ -70,7 +68,7 @@ impl ObjectStore for Store {
         options: PutOptions,
     ) -> Result<PutResult> {
         let location = location.clone();
-        self.call(move |shelf| now(shelf.put_opts(&location, payload, options))).await
+        self.call(move |bucket| now(bucket.put_opts(&location, payload, options))).await
     }
 
     async fn put_multipart_opts(
@@ -85,22 +83,23 @@ impl ObjectStore for Store {
 
     async fn get_opts(&self, location: &Path, options: GetOptions) -> Result<GetResult> {
         let location = location.clone();
-        self.call(move |shelf| now(shelf.get_opts(&location, options))).await
+        self.call(move |bucket| now(bucket.get_opts(&location, options))).await
     }
 
     fn delete_stream(
         &self,
         locations: BoxStream<'static, Result<Path>>,
     ) -> BoxStream<'static, Result<Path>> {
-        let (node, shelf, remote) = (self.node, Arc::clone(&self.shelf), Arc::clone(&self.remote));
-        let store = Arc::new(Self { node, shelf, remote });
+        let (node, bucket, remote) =
+            (self.node, Arc::clone(&self.bucket), Arc::clone(&self.remote));
+        let store = Arc::new(Self { node, bucket, remote });
         let deleting = locations.and_then(move |location| {
             let store = Arc::clone(&store);
             async move {
                 let gone = location.clone();
-                let deleted = store.call(move |shelf| {
+                let deleted = store.call(move |bucket| {
                     let one = stream::iter([Ok(gone)]).boxed();
-                    now(shelf.delete_stream(one).try_collect::<Vec<_>>())
+                    now(bucket.delete_stream(one).try_collect::<Vec<_>>())
                 });
                 deleted.await.map(|_| location)
             }
@@ -109,12 +108,13 @@ impl ObjectStore for Store {
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        let (node, shelf, remote) = (self.node, Arc::clone(&self.shelf), Arc::clone(&self.remote));
-        let store = Self { node, shelf, remote };
+        let (node, bucket, remote) =
+            (self.node, Arc::clone(&self.bucket), Arc::clone(&self.remote));
+        let store = Self { node, bucket, remote };
         let prefix = prefix.cloned();
         let listing = async move {
             let all =
-                store.call(move |shelf| now(shelf.list(prefix.as_ref()).try_collect::<Vec<_>>()));
+                store.call(move |bucket| now(bucket.list(prefix.as_ref()).try_collect::<Vec<_>>()));
             match all.await {
                 Ok(all) => all.into_iter().map(Ok).collect(),
                 Err(error) => vec![Err(error)],
@@ -125,11 +125,11 @@ impl ObjectStore for Store {
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
         let prefix = prefix.cloned();
-        self.call(move |shelf| now(shelf.list_with_delimiter(prefix.as_ref()))).await
+        self.call(move |bucket| now(bucket.list_with_delimiter(prefix.as_ref()))).await
     }
 
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
         let (from, to) = (from.clone(), to.clone());
-        self.call(move |shelf| now(shelf.copy_opts(&from, &to, options))).await
+        self.call(move |bucket| now(bucket.copy_opts(&from, &to, options))).await
     }
 }

@@ -6,12 +6,11 @@ use std::collections::{BTreeSet, HashMap};
 use aeterna_index::RepositoryId;
 use uuid::Uuid;
 
-use super::described::topics;
+use super::descriptions::topics;
 use super::rows::from_row;
 use super::{Catalog, CatalogError, in_transaction, on};
 use crate::collection::account;
 
-/// A repository with the accounts that are found with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccountSource {
     pub repository: RepositoryId,
@@ -25,7 +24,6 @@ pub struct AccountSource {
     pub description: String,
     /// Empty while unknown.
     pub default_branch: String,
-    /// Repository of documents that holds the issues.
     pub issues: RepositoryId,
     /// The owner, and the people whom the forge lists as readers.
     pub of_code: Vec<RepositoryId>,
@@ -82,7 +80,7 @@ impl SourceRow {
 impl Catalog {
     /// Records who takes part in a repository's issues, and returns how many of them are new.
     /// `reading` is the start of the current reading of all issues, in seconds since 1970.
-    pub async fn keep_accounts(
+    pub async fn record_accounts(
         &self,
         (connection, forge_id): (Uuid, &str),
         logins: &BTreeSet<String>,
@@ -125,9 +123,9 @@ impl Catalog {
         Ok(count.0.unsigned_abs())
     }
 
-    /// Deletes people who no longer take part in any issue: those not seen since `reading` began,
-    /// which has read all issues.
-    pub async fn forget_accounts(
+    /// Deletes accounts that were not seen since `reading`, the start of a complete reading of all
+    /// issues.
+    pub async fn prune_accounts(
         &self,
         (connection, forge_id): (Uuid, &str),
         reading: i64,

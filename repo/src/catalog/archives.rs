@@ -9,21 +9,18 @@ use uuid::Uuid;
 
 use super::rows::unreadable;
 use super::stages::{record_transition, staged};
-use super::text::{ASKED_AT_ONCE, places};
+use super::text::{MAX_IDS_PER_STATEMENT, placeholders};
 use super::{
-    Catalog, CatalogError, Job, JobKind, Staged, count_change, in_transaction, now, on,
+    Catalog, CatalogError, Job, JobKind, StageColumns, count_change, in_transaction, now, on,
     request_job, time_of,
 };
 use crate::repository::State;
 use crate::stage::Stage;
 
-/// A phase of archiving or restoring a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ArchivePhase {
-    /// The repository is being moved to cold storage.
     Archiving,
     Archived,
-    /// The repository is being made searchable again.
     Restoring,
     /// The repository is searchable again; its objects in cold storage are still to be deleted.
     Restored,
@@ -47,13 +44,11 @@ impl ArchivePhase {
     }
 }
 
-/// The state of a repository in cold storage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Archive {
     pub phase: ArchivePhase,
     /// Key of the git bundle; `None` before it is uploaded, and for repositories without commits.
     pub bundle: Option<String>,
-    /// Size of the bundle.
     pub bytes: u64,
     /// Start of the phase.
     pub since: OffsetDateTime,
@@ -63,13 +58,13 @@ pub struct Archive {
 
 /// The archive and the pin of a repository, which are not part of its record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Keeping {
+pub struct ArchiveStatus {
     pub archive: Option<Archive>,
     /// Pinned repositories are never archived for lack of use.
     pub is_pinned: bool,
 }
 
-impl Keeping {
+impl ArchiveStatus {
     /// Returns the stage of a repository, given its state, which must have been read just before.
     /// The repository counts as archived once the index no longer holds it.
     pub fn stage(&self, state: State) -> Stage {
@@ -107,19 +102,19 @@ impl Catalog {
         row.map_err(CatalogError::database("reading an archive"))?.map(archive).transpose()
     }
 
-    /// Returns the archives and pins of repositories; those without either are left out.
-    pub async fn keepings(
+    /// Repositories with neither an archive nor a pin are left out.
+    pub async fn archive_statuses(
         &self,
         ids: &[RepositoryId],
-    ) -> Result<HashMap<RepositoryId, Keeping>, CatalogError> {
+    ) -> Result<HashMap<RepositoryId, ArchiveStatus>, CatalogError> {
         let failed = || CatalogError::database("reading archives");
-        let mut all: HashMap<RepositoryId, Keeping> = HashMap::new();
-        for some in ids.chunks(ASKED_AT_ONCE) {
+        let mut all: HashMap<RepositoryId, ArchiveStatus> = HashMap::new();
+        for some in ids.chunks(MAX_IDS_PER_STATEMENT) {
             type Row = (Uuid, String, String, i64, i64, bool);
             let sql = format!(
                 "SELECT repository_id, phase, bundle, bytes, changed_at, cleared \
                  FROM codesearch_archives WHERE repository_id IN ({})",
-                places(some.len())
+                placeholders(some.len())
             );
             let rows: Result<Vec<Row>, _> = on!(self, pool => {
                 // Safe: the statement contains numbered placeholders and no text from users.
@@ -135,10 +130,9 @@ impl Catalog {
             }
             let sql = format!(
                 "SELECT repository_id FROM codesearch_pins WHERE repository_id IN ({})",
-                places(some.len())
+                placeholders(some.len())
             );
             let rows: Result<Vec<(Uuid,)>, _> = on!(self, pool => {
-                // Safe for the same reason.
                 let mut query = sqlx::query_as(AssertSqlSafe(sql));
                 for id in some {
                     query = query.bind(id.0);
@@ -217,10 +211,10 @@ impl Catalog {
             let after = match before.stage() {
                 Stage::Archived => {
                     let phase = Some(ArchivePhase::Restoring);
-                    Staged { state: State::Approved, phase, ..before }
+                    StageColumns { state: State::Approved, phase, ..before }
                 }
-                // The next job deletes the part of the archive that exists already.
-                Stage::Archiving => Staged { phase: Some(ArchivePhase::Restored), ..before },
+                // The next job deletes the incomplete archive.
+                Stage::Archiving => StageColumns { phase: Some(ArchivePhase::Restored), ..before },
                 other => return Ok(Some(other)),
             };
             sqlx::query(
@@ -345,7 +339,6 @@ impl Catalog {
         Ok(())
     }
 
-    /// Pins a repository, so that it is never archived for lack of use, or unpins it.
     pub async fn pin(&self, id: RepositoryId, is_pinned: bool) -> Result<(), CatalogError> {
         let failed = CatalogError::database("pinning a repository");
         let pinned = match is_pinned {

@@ -15,8 +15,8 @@ use super::usage::day_of;
 use super::{Catalog, CatalogError, Pool, in_transaction, millis, now, on, read, time_of};
 
 /// Records that are deleted in one transaction, during which appends wait.
-const EXPIRED_AT_ONCE: i64 = 2_000;
-const VERIFIED_AT_ONCE: u32 = 500;
+const EXPIRY_BATCH: i64 = 2_000;
+const VERIFY_BATCH: u32 = 500;
 
 struct AuditRow {
     tenant: String,
@@ -78,15 +78,13 @@ fn stored(sequence: u64) -> i64 {
     i64::try_from(sequence).unwrap_or(i64::MAX)
 }
 
-/// Number and time of a record that has another, unreadable value.
-struct PlaceRow {
+struct PositionRow {
     sequence: i64,
     at: i64,
 }
 
-from_row!(PlaceRow { sequence, at });
+from_row!(PositionRow { sequence, at });
 
-/// Number of a record whose time is unreadable.
 struct NumberRow {
     sequence: i64,
 }
@@ -103,7 +101,6 @@ pub struct UnreadableRecord {
 /// Records in the order of their numbers, including unreadable ones.
 pub type AuditPage = Vec<Result<AuditRecord, UnreadableRecord>>;
 
-/// A row that is not a valid record.
 struct BrokenRow {
     reason: BrokenChain,
     /// Number and time, if they are readable.
@@ -114,10 +111,10 @@ struct BrokenRow {
 fn read_row<'r, R: Row>(row: &'r R, sequence: u64) -> Result<AuditRecord, BrokenRow>
 where
     AuditRow: FromRow<'r, R>,
-    PlaceRow: FromRow<'r, R>,
+    PositionRow: FromRow<'r, R>,
     NumberRow: FromRow<'r, R>,
 {
-    let place = PlaceRow::from_row(row).ok();
+    let place = PositionRow::from_row(row).ok();
     let found = place.map(|row| (u64::try_from(row.sequence).unwrap_or(0), time_of(row.at)));
     let number = NumberRow::from_row(row).ok();
     let record = AuditRow::from_row(row).map_err(|error| BrokenChain::Unreadable {
@@ -127,7 +124,6 @@ where
     record.and_then(AuditRow::into_record).map_err(|reason| BrokenRow { reason, found })
 }
 
-/// Returns the name of the column whose value has the wrong type or is not text.
 fn unreadable_column(error: &sqlx::Error) -> Option<String> {
     match error {
         sqlx::Error::ColumnDecode { index, .. } => Some(index.trim_matches('"').to_owned()),
@@ -360,7 +356,7 @@ impl Catalog {
             if last.sequence < chain.start.sequence {
                 last = chain.start;
             }
-            let rows = self.audit_rows(tenant, last.sequence, VERIFIED_AT_ONCE).await?;
+            let rows = self.audit_rows(tenant, last.sequence, VERIFY_BATCH).await?;
             let verified = match rows.is_empty() {
                 true => match chain.check_end(last) {
                     Ok(()) => return Ok(Ok(chain)),
@@ -429,7 +425,7 @@ impl Catalog {
                  ORDER BY sequence LIMIT $2",
             )
             .bind(tenant)
-            .bind(EXPIRED_AT_ONCE)
+            .bind(EXPIRY_BATCH)
             .fetch_all(pool)
             .await);
             let rows = rows.map_err(failed())?;

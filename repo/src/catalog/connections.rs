@@ -8,14 +8,13 @@ use super::rows::from_row;
 use super::text::{check_text, shortened};
 use super::{Catalog, CatalogError, now, on, time_of};
 
-/// Milliseconds until every node has read that a forge decides who finds its repositories.
-const SETTLES_IN: i64 = 2_000;
+/// Time until every node has read that a forge controls access to its repositories.
+const PROPAGATION_MILLIS: i64 = 2_000;
 
 #[derive(Clone, Debug)]
 pub struct NewConnection {
     pub tenant: String,
     pub kind: String,
-    /// URL of the forge, or of one owner on it.
     pub url: String,
     /// Path of the forge on its server: `/`, or for example `/gitea/`.
     pub server_path: String,
@@ -31,34 +30,28 @@ pub struct Connection {
     pub id: Uuid,
     pub tenant: String,
     pub kind: String,
-    /// URL of the forge, or of one owner on it.
     pub url: String,
-    /// Path of the forge on its server.
     pub server_path: String,
     pub filter: String,
-    /// Whether people find only repositories that the forge shows them.
     pub by_forge: bool,
-    /// Whether the forge sends messages about changes.
     pub has_webhook: bool,
-    /// Whether a message since the last reading reported changed members.
+    /// Whether a webhook reported changed members since the last poll.
     pub has_new_members: bool,
     pub created_at: OffsetDateTime,
     pub created_by: String,
     pub next_look_at: OffsetDateTime,
-    /// Time of the last complete listing.
     pub listed_at: Option<OffsetDateTime>,
-    /// Failed attempts since then.
+    /// Failed attempts since `listed_at`.
     pub attempts: u32,
     pub last_error: Option<String>,
     pub last_error_code: Option<String>,
     /// Milliseconds for which the forge's list of readers stays valid.
     pub readers_last: Option<i64>,
-    /// Whether that time is over: nobody finds the private repositories until the forge lists their
-    /// readers again.
+    /// Whether `readers_last` has passed. Nobody finds the private repositories until the forge
+    /// lists their readers again.
     pub has_outdated_readers: bool,
 }
 
-/// Numbers of a connection's repositories.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConnectedCounts {
     /// Repositories on the forge that pass the filter. The other numbers count some of these.
@@ -67,11 +60,9 @@ pub struct ConnectedCounts {
     pub failed: u64,
     /// Added, but cannot be fetched or indexed.
     pub broken: u64,
-    /// Described only in part by the forge.
+    /// The forge's description is incomplete.
     pub untold: u64,
-    /// Not shown to everyone by the forge.
     pub private: u64,
-    /// Reason why the issues of one of them cannot be read.
     pub issues_error: Option<String>,
 }
 
@@ -142,7 +133,6 @@ impl From<ConnectionRow> for Connection {
     }
 }
 
-/// Selects the columns of `ConnectionRow`; `$1` is the current time.
 macro_rules! connection_columns {
     () => {
         concat!(
@@ -183,9 +173,9 @@ impl Catalog {
         .bind(now())
         .bind(&new.created_by)
         .bind(new.by_forge)
-        // By then every node has read that the forge decides; earlier, the first repositories would
-        // be visible to everyone.
-        .bind(if new.by_forge { now() + SETTLES_IN } else { 0 })
+        // Until every node knows that the forge controls access, new repositories would be visible
+        // to everyone.
+        .bind(if new.by_forge { now() + PROPAGATION_MILLIS } else { 0 })
         .bind(&new.server_path)
         .execute(pool)
         .await
@@ -201,7 +191,6 @@ impl Catalog {
         Ok((connection, is_new))
     }
 
-    /// Returns the connections of a tenant, or of all tenants, by URL.
     pub async fn connections(&self, tenant: Option<&str>) -> Result<Vec<Connection>, CatalogError> {
         let rows: Result<Vec<ConnectionRow>, _> = on!(self, pool => sqlx::query_as(concat!(
             connection_columns!(), "WHERE $2 = '' OR o.tenant = $2 ORDER BY o.url"
@@ -249,8 +238,8 @@ impl Catalog {
         })
     }
 
-    /// Reserves a connection that is due, so that no other node takes it before `until`.
-    pub async fn take_connection(
+    /// Leases a connection that is due, so that no other node polls it before `until`.
+    pub async fn lease_connection(
         &self,
         until: OffsetDateTime,
     ) -> Result<Option<Connection>, CatalogError> {
@@ -264,7 +253,8 @@ impl Catalog {
         .fetch_optional(pool)
         .await);
         let Some(row) = row.map_err(failed())? else { return Ok(None) };
-        // Of two nodes, one finds the row as it was read. A webhook may have changed it, too: then it is taken the next time.
+        // The update fails if another node or a webhook changed the row since it was read. The next
+        // call tries again.
         let taken = on!(self, pool => sqlx::query(
             "UPDATE codesearch_connections SET held_until = $2, is_asked = FALSE, has_new_members = FALSE \
              WHERE id = $1 AND held_until <= $3 AND has_new_members = $4",
@@ -279,8 +269,7 @@ impl Catalog {
         Ok((taken.map_err(failed())? == 1).then(|| row.into()))
     }
 
-    /// Sets for how long a forge's list of readers stays valid.
-    pub async fn set_readers_last(&self, id: Uuid, millis: i64) -> Result<(), CatalogError> {
+    pub async fn set_readers_ttl(&self, id: Uuid, millis: i64) -> Result<(), CatalogError> {
         let set = on!(self, pool => sqlx::query(
             "UPDATE codesearch_connections SET readers_last = $2 WHERE id = $1",
         )
@@ -292,8 +281,7 @@ impl Catalog {
         set.map_err(CatalogError::database("recording how long permissions count"))
     }
 
-    /// Extends the reservation of a connection whose forge is still being read.
-    pub async fn hold_connection(
+    pub async fn renew_connection(
         &self,
         id: Uuid,
         until: OffsetDateTime,
@@ -313,13 +301,9 @@ impl Catalog {
         set.map_err(CatalogError::database("keeping a connection"))
     }
 
-    /// Requests that a forge be read as soon as a node is free, and once more if it is being read
-    /// now. With `has_new_members`, the readers of its repositories are read too.
-    pub async fn look_at_connection(
-        &self,
-        id: Uuid,
-        has_new_members: bool,
-    ) -> Result<(), CatalogError> {
+    /// Requests a poll as soon as a node is free, or after the running one. With `has_new_members`,
+    /// the poll also reads the repositories' readers.
+    pub async fn request_poll(&self, id: Uuid, has_new_members: bool) -> Result<(), CatalogError> {
         let set = on!(self, pool => sqlx::query(
             "UPDATE codesearch_connections SET is_asked = TRUE, has_new_members = has_new_members OR $2 \
              WHERE id = $1",
@@ -332,7 +316,6 @@ impl Catalog {
         set.map_err(CatalogError::database("planning a look at a connection"))
     }
 
-    /// Records that a connection's forge sends messages about changes.
     pub async fn set_webhook(&self, id: Uuid) -> Result<(), CatalogError> {
         let set = on!(self, pool => sqlx::query(
             "UPDATE codesearch_connections SET has_webhook = TRUE WHERE id = $1",
@@ -344,8 +327,8 @@ impl Catalog {
         set.map_err(CatalogError::database("recording a webhook"))
     }
 
-    /// Records the outcome of reading a forge, and the time of the next reading.
-    pub async fn looked_at_connection(
+    /// Records the outcome of a poll and the time of the next one, and ends the lease.
+    pub async fn record_poll(
         &self,
         id: Uuid,
         failure: Option<(&str, &str)>,

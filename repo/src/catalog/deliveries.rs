@@ -6,9 +6,8 @@ use std::time::Duration;
 use super::{Catalog, CatalogError, now, on};
 
 /// Time for which handled messages are remembered. GitHub repeats messages for up to three days.
-const REMEMBERED: Duration = Duration::from_secs(4 * 24 * 3600);
+const RETENTION: Duration = Duration::from_secs(4 * 24 * 3600);
 
-/// The state of a received message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
     /// The caller has to handle it.
@@ -68,7 +67,7 @@ impl Catalog {
                  ON CONFLICT (digest) DO UPDATE SET handled = TRUE, expires_at = excluded.expires_at",
             )
             .bind(digest)
-            .bind(after(REMEMBERED))
+            .bind(after(RETENTION))
             .execute(pool)
             .await
             .map(drop)),

@@ -91,7 +91,6 @@ impl CatalogError {
         }
     }
 
-    /// Returns whether another node owns the shard now.
     pub fn is_fenced(&self) -> bool {
         matches!(self, Self::Fenced { .. })
     }
@@ -115,7 +114,7 @@ impl CatalogError {
             }),
             sqlx::Error::Io(_) => !self.is_disk_full(),
             // A proxy whose server is down closes the connection after the first message, which
-            // looks the same as a server that speaks another protocol.
+            // sqlx reports as a protocol error.
             sqlx::Error::Protocol(_)
             | sqlx::Error::Tls(_)
             | sqlx::Error::PoolTimedOut

@@ -6,8 +6,7 @@ use super::rows::unreadable;
 use super::{Catalog, CatalogError, in_transaction, now, read, time_of};
 use crate::repository::{Event, EventKind};
 
-/// Characters of a message that are kept.
-const MAX_MESSAGE: usize = 2_000;
+const MAX_MESSAGE_CHARS: usize = 2_000;
 
 impl Catalog {
     /// Adds an event, and deletes the oldest ones beyond the limit.
@@ -18,7 +17,7 @@ impl Catalog {
         message: &str,
     ) -> Result<(), CatalogError> {
         let failed = || CatalogError::database("recording an event");
-        let message: String = message.chars().take(MAX_MESSAGE).collect();
+        let message: String = message.chars().take(MAX_MESSAGE_CHARS).collect();
         in_transaction!(self, "recording an event", tx => {
             // Nothing is inserted if the repository was deleted meanwhile.
             sqlx::query(
@@ -46,7 +45,6 @@ impl Catalog {
         Ok(())
     }
 
-    /// Returns the newest events of a repository, newest first.
     pub async fn events(&self, id: RepositoryId, limit: u32) -> Result<Vec<Event>, CatalogError> {
         let rows: Result<Vec<(i64, String, String)>, _> = read!(self, pool => sqlx::query_as(
             "SELECT at, kind, message FROM codesearch_events WHERE repository_id = $1 \

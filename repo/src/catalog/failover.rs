@@ -17,13 +17,13 @@ pub(super) const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// PostgreSQL's `read_only_sql_transaction`; the statement changed nothing.
 const READ_ONLY: &str = "25006";
 
-/// Record of whether a connection can be used again.
+/// Marks a connection that must not return to the pool.
 #[derive(Debug, Default)]
-pub(super) struct Health {
-    is_over: AtomicBool,
+pub(super) struct ConnectionHealth {
+    is_broken: AtomicBool,
 }
 
-impl Health {
+impl ConnectionHealth {
     /// Returns the answer unchanged. Marks the connection as unusable if the server refuses
     /// changes, is stopping or has lost the connection (appendix A of PostgreSQL's manual).
     pub(super) fn note<T>(&self, answer: Result<T, Error>) -> Result<T, Error> {
@@ -36,24 +36,22 @@ impl Health {
         answer
     }
 
-    /// Marks the connection as unusable.
     pub(super) fn end(&self) {
-        self.is_over.store(true, Ordering::Relaxed);
+        self.is_broken.store(true, Ordering::Relaxed);
     }
 
-    pub(super) fn is_over(&self) -> bool {
-        self.is_over.load(Ordering::Relaxed)
+    pub(super) fn is_broken(&self) -> bool {
+        self.is_broken.load(Ordering::Relaxed)
     }
 }
 
-/// Returns whether a statement was refused only because the server is read-only.
 pub(super) fn is_read_only(error: &Error) -> bool {
     matches!(error, Error::Database(error) if error.code().as_deref() == Some(READ_ONLY))
 }
 
 /// Returns whether the server accepts changes; a replica or a reader of Amazon Aurora does not.
 /// This takes as long as a ping.
-pub(super) async fn takes_changes(connection: &mut PgConnection) -> Result<bool, Error> {
+pub(super) async fn accepts_writes(connection: &mut PgConnection) -> Result<bool, Error> {
     let answer = connection.fetch_one("SHOW transaction_read_only").await?;
     Ok(answer.try_get::<String, _>(0)? != "on")
 }

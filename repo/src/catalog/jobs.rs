@@ -7,18 +7,15 @@ use aeterna_index::RepositoryId;
 use sqlx::{AssertSqlSafe, ColumnIndex, Decode, FromRow, Row, Type};
 use uuid::Uuid;
 
+use super::fair_order::{FairOrder, JobSource};
 use super::rows::unreadable;
-use super::text::places;
-use super::turns::{Source, Turns};
+use super::text::placeholders;
 use super::{Catalog, CatalogError, in_transaction, now, on, request_job};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum JobKind {
-    /// Fetch, and index what changed.
     Sync,
-    /// Fetch, and index everything again.
     Reindex,
-    /// Remove the repository from the index and delete its files.
     Remove,
 }
 
@@ -59,19 +56,17 @@ impl Job {
     }
 }
 
-/// A repository without recent changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Quiet {
+pub struct QuietRepository {
     pub id: RepositoryId,
     pub url: String,
-    /// Time since the last change.
     pub since: Duration,
 }
 
 type JobRow = (Uuid, String, i64, i64, Option<i64>);
 
 /// A planned job. Its tenant and URL are hashed as the row is read, since there may be thousands.
-struct PlannedRow(Source, JobRow);
+struct PlannedRow(JobSource, JobRow);
 
 impl<'r, R: Row> FromRow<'r, R> for PlannedRow
 where
@@ -80,7 +75,7 @@ where
     &'r str: Type<R::Database> + Decode<'r, R::Database>,
 {
     fn from_row(row: &'r R) -> Result<Self, sqlx::Error> {
-        Ok(Self(Source::new(row.try_get(5)?, row.try_get(6)?), JobRow::from_row(row)?))
+        Ok(Self(JobSource::new(row.try_get(5)?, row.try_get(6)?), JobRow::from_row(row)?))
     }
 }
 
@@ -103,10 +98,9 @@ impl Catalog {
         Ok(())
     }
 
-    /// Returns the planned jobs, next one first: tenants take turns, and so do the hosts that each
-    /// fetches from.
+    /// Returns the planned jobs in the order in which they would start.
     pub async fn jobs(&self) -> Result<Vec<Job>, CatalogError> {
-        let jobs = Turns::default().order(self.jobs_by_source(None).await?, &HashSet::new());
+        let jobs = FairOrder::default().order(self.jobs_by_source(None).await?, &HashSet::new());
         Ok(jobs.into_iter().map(|(_, job)| job).collect())
     }
 
@@ -114,10 +108,10 @@ impl Catalog {
     pub(crate) async fn jobs_by_source(
         &self,
         shards: Option<&[u32]>,
-    ) -> Result<Vec<(Source, Job)>, CatalogError> {
+    ) -> Result<Vec<(JobSource, Job)>, CatalogError> {
         let of_shards = match shards {
             Some([]) => return Ok(Vec::new()),
-            Some(shards) => format!("AND r.shard IN ({})", places(shards.len())),
+            Some(shards) => format!("AND r.shard IN ({})", placeholders(shards.len())),
             None => String::new(),
         };
         let sql = format!(
@@ -185,16 +179,18 @@ impl Catalog {
         Ok(())
     }
 
-    /// Returns the ids of [`Catalog::quiet`].
     pub async fn overdue(&self, before: i64) -> Result<Vec<RepositoryId>, CatalogError> {
-        Ok(self.quiet(before).await?.into_iter().map(|one| one.id).collect())
+        Ok(self.quiet_repositories(before).await?.into_iter().map(|one| one.id).collect())
     }
 
     /// Returns the repositories without a planned job that have not changed since `before`; if the
     /// catalog is fenced, only those of its shard. A change equally far in the future was stored by
     /// a clock that was ahead, and counts as old. Ready repositories whose forge reports pushes are
     /// left out.
-    pub async fn quiet(&self, before: i64) -> Result<Vec<Quiet>, CatalogError> {
+    pub async fn quiet_repositories(
+        &self,
+        before: i64,
+    ) -> Result<Vec<QuietRepository>, CatalogError> {
         let now = now();
         let after = now.saturating_add(now.saturating_sub(before));
         let rows: Result<Vec<(Uuid, String, i64)>, _> = on!(self, pool => sqlx::query_as(
@@ -213,7 +209,7 @@ impl Catalog {
         let rows = rows.map_err(CatalogError::database("listing quiet repositories"))?;
         let quiet = rows.into_iter().map(|(id, url, at)| {
             let since = Duration::from_millis(u64::try_from(now - at).unwrap_or(0));
-            Quiet { id: RepositoryId(id), url, since }
+            QuietRepository { id: RepositoryId(id), url, since }
         });
         Ok(quiet.collect())
     }

@@ -8,7 +8,6 @@ use sqlx::migrate::{AppliedMigration, Migrate, MigrateError, Migration, Migratio
 
 macro_rules! migrations {
     ($($name:literal,)*) => {
-        /// Versions with descriptions, and the statements for SQLite and for PostgreSQL.
         const MIGRATIONS: &[(&str, &str, &str)] = &[$((
             $name,
             include_str!(concat!("../../../migrations/sqlite/", $name, ".sql")),
@@ -46,7 +45,6 @@ migrations! {
     "20261223000022_servers",
 }
 
-/// The newest migration of the first release.
 const FIRST_RELEASE: i64 = 20_261_122_000_012;
 /// Table that records the migrations up to `FIRST_RELEASE`. Nodes of the first release do not start
 /// if it contains others.
@@ -77,7 +75,6 @@ pub(super) async fn apply<C: Migrate>(
     migrator.run_direct(None, connection, false).await
 }
 
-/// Returns whether all migrations of a migrator were applied.
 pub(super) async fn are_applied<C: Migrate>(
     connection: &mut C,
     ledger: &str,

@@ -4,27 +4,31 @@
 //! accept. Ids are UUIDs; times are milliseconds since 1970.
 
 mod accounts;
-mod advice;
 mod archives;
 mod audit;
-mod connected;
+mod connect_error;
+mod connected_status;
 mod connections;
 pub mod deliveries;
-mod described;
+mod descriptions;
 mod error;
 mod events;
 mod failover;
+mod fair_order;
+mod forge_repositories;
+mod issue_notifications;
 mod jobs;
 mod migrations;
 pub mod naming;
 mod nodes;
-mod pages;
+mod paging;
 mod partitions;
 mod parts;
 mod policies;
 mod postgres;
+mod postgres_checks;
 mod read_replicas;
-mod refusal;
+mod readers;
 mod repositories;
 mod requests;
 mod restrictions;
@@ -33,11 +37,8 @@ mod sessions;
 mod shards;
 mod sole_server;
 mod stages;
-mod standings;
 mod text;
 mod tokens;
-mod told;
-mod turns;
 mod usage;
 
 use std::fs::File;
@@ -52,39 +53,43 @@ use sqlx::sqlite::{
 use time::OffsetDateTime;
 
 pub use accounts::AccountSource;
-pub use archives::{Archive, ArchivePhase, Keeping};
+pub use archives::{Archive, ArchivePhase, ArchiveStatus};
 pub use audit::{AuditPage, UnreadableRecord};
-pub use connected::{Connected, Followed, Pending, Problem};
+pub use connected_status::ConnectedStatus;
 pub use connections::{ConnectedCounts, Connection, NewConnection};
-pub use described::Described;
+pub use descriptions::ForgeDescription;
 pub use error::CatalogError;
+pub(crate) use fair_order::{FairOrder, JobSource};
+pub use forge_repositories::{ForgeProblem, ForgeRepository, PendingRepository, TrackedRepository};
 pub(crate) use jobs::host_in;
-pub use jobs::{Job, JobKind, Quiet};
-pub use nodes::{NodeFacts, NodeRow, NodeStatus};
-pub(crate) use pages::Listed;
-pub use parts::Parts;
+pub use jobs::{Job, JobKind, QuietRepository};
+pub use nodes::{NodeReport, NodeRow, NodeStatus};
+pub(crate) use paging::PageFilter;
+pub use parts::PartLayout;
 pub use policies::{PolicySet, PolicyVersion};
-pub use repositories::{FetchedFacts, IndexedFacts, Inserted, NewRepository};
+pub use readers::{Readers, ReadersVersion};
+pub use repositories::{FetchedFacts, IndexedFacts, InsertOutcome, NewRepository};
 pub use requests::{
-    Decision, MAX_PENDING_REQUESTS, NewRequest, RepositoryRequest, RequestFilter, RequestState,
-    Requested, UnknownRequestState,
+    Decision, MAX_PENDING_REQUESTS, NewRequest, RepositoryRequest, RequestFilter, RequestOutcome,
+    RequestState, UnknownRequestState,
 };
-pub use restrictions::{Readers, ReadersVersion, Restrictions};
+pub use restrictions::Restrictions;
 pub use rows::Record;
 pub(crate) use shards::Changes;
 pub use shards::Fence;
 pub use sole_server::SoleServer;
-pub(crate) use stages::Staged;
+pub(crate) use stages::StageColumns;
 pub use stages::Transition;
-pub use standings::Standing;
 pub use tokens::TokenFilter;
-pub(crate) use turns::{Source, Turns};
 pub(crate) use usage::today;
-pub use usage::{Idle, RepositoryUsage, Used};
+pub use usage::{IdleRepository, RepositoryUsage, UsageCounts};
 
 use self::postgres::Connections;
 use self::read_replicas::ReadReplicas;
 use crate::config::DatabaseUrl;
+
+#[doc(hidden)]
+pub use crate::compat::catalog::*;
 
 /// Limit for waiting on another writer's lock or for a free connection, in SQLite.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -261,7 +266,6 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    /// Opens the database and migrates its tables.
     pub async fn open(
         url: &DatabaseUrl,
         connections: u32,
@@ -292,7 +296,7 @@ impl Catalog {
         };
         let catalog = Self { pool, read_replicas, max_events, fence: None };
         catalog.separate_local_urls().await?;
-        catalog.keep_restrictions().await?;
+        catalog.adopt_legacy_restrictions().await?;
         Ok(catalog)
     }
 
@@ -328,7 +332,7 @@ impl Catalog {
         let connections = Connections::open(url, connections).await;
         let connections = connections.map_err(CatalogError::database("opening the database"))?;
         connections.migrate().await?;
-        advice::give(&connections).await;
+        postgres_checks::run(&connections).await;
         Ok(connections)
     }
 
@@ -354,12 +358,10 @@ async fn lock_migrations(path: PathBuf) -> Result<File, CatalogError> {
     locked.map_err(|error| CatalogError::database("locking the database")(sqlx::Error::Io(error)))
 }
 
-/// Returns the current time in milliseconds since 1970.
 pub(crate) fn now() -> i64 {
     millis(OffsetDateTime::now_utc())
 }
 
-/// Returns a time in milliseconds since 1970.
 pub(crate) fn millis(at: OffsetDateTime) -> i64 {
     i64::try_from(at.unix_timestamp_nanos() / 1_000_000).unwrap_or(i64::MAX)
 }

@@ -6,18 +6,18 @@ use uuid::Uuid;
 use super::rows::Record;
 use super::{Catalog, CatalogError, JobKind, count_change, in_transaction, on, request_job};
 
-/// Values that people choose for a repository; `None` keeps the current one.
+#[doc(hidden)]
+pub use crate::compat::naming::*;
+
+/// `None` keeps the current value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Choices {
-    /// `owner/name`.
+pub struct RepositoryChanges {
     pub name: Option<String>,
-    /// Globs of branches and tags.
     pub branches: Option<Vec<String>>,
 }
 
-/// The outcome of changing a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Chosen {
+pub enum UpdateOutcome {
     /// The values are stored, and a job updates the index.
     Changed,
     Same,
@@ -25,7 +25,7 @@ pub enum Chosen {
 }
 
 /// Records the current name of a repository as a former one, in the transaction that changes it.
-macro_rules! keep_former_name {
+macro_rules! record_former_name {
     ($tx:ident, $id:expr, $new:expr) => {
         sqlx::query(
             "INSERT INTO codesearch_former_names (tenant, name, repository_id) \
@@ -41,14 +41,18 @@ macro_rules! keep_former_name {
         .map_err(CatalogError::database("keeping the former name of a repository"))?
     };
 }
-pub(super) use keep_former_name;
+pub(super) use record_former_name;
 
 impl Catalog {
     /// Changes the name and branches of a repository and its other parts. Only the job that follows
     /// changes `updated_at`, as clients use that to wait for the job.
-    pub async fn choose(&self, id: RepositoryId, to: &Choices) -> Result<Chosen, CatalogError> {
+    pub async fn update_repository(
+        &self,
+        id: RepositoryId,
+        to: &RepositoryChanges,
+    ) -> Result<UpdateOutcome, CatalogError> {
         let failed = || CatalogError::database("changing a repository");
-        let branches = to.branches.as_ref().map(|globs| super::described::list(globs));
+        let branches = to.branches.as_ref().map(|globs| super::descriptions::list(globs));
         let changed = in_transaction!(self, "changing a repository", tx => {
             if let Some(name) = &to.name {
                 let others: (i64,) = sqlx::query_as(
@@ -62,9 +66,9 @@ impl Catalog {
                 .await
                 .map_err(failed())?;
                 if others.0 > 0 {
-                    return Ok(Chosen::NameTaken);
+                    return Ok(UpdateOutcome::NameTaken);
                 }
-                keep_former_name!(tx, id.0, name);
+                record_former_name!(tx, id.0, name);
             }
             let updated = sqlx::query(
                 "UPDATE codesearch_repositories SET name = COALESCE($2, name), \
@@ -79,7 +83,7 @@ impl Catalog {
             let updated = match updated {
                 // Another repository took the name after the check.
                 Err(sqlx::Error::Database(error)) if error.is_unique_violation() => {
-                    return Ok(Chosen::NameTaken);
+                    return Ok(UpdateOutcome::NameTaken);
                 }
                 updated => updated.map_err(failed())?.rows_affected(),
             };
@@ -102,7 +106,7 @@ impl Catalog {
             }
             updated > 0
         });
-        Ok(if changed { Chosen::Changed } else { Chosen::Same })
+        Ok(if changed { UpdateOutcome::Changed } else { UpdateOutcome::Same })
     }
 
     /// Returns the tenant's repository with this name, or else the last one that had it.
@@ -132,7 +136,6 @@ impl Catalog {
         Ok(record.filter(|record| !record.removed))
     }
 
-    /// Returns whether a connected forge decides the name of a repository.
     pub async fn is_named_by_forge(&self, repository: RepositoryId) -> Result<bool, CatalogError> {
         let row: Result<(i64,), _> = on!(self, pool => sqlx::query_as(
             "SELECT COUNT(*) FROM codesearch_connected WHERE repository_id = $1 AND wanted",

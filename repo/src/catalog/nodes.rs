@@ -3,24 +3,18 @@
 use super::rows::from_row;
 use super::{Catalog, CatalogError, now, on};
 
-/// A node's report about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct NodeFacts {
+pub struct NodeReport {
     pub name: String,
     /// Grows with each start.
     pub generation: u64,
-    /// Address of the HTTP API.
     pub http: String,
-    /// Address for calls of other nodes.
     pub grpc: String,
     pub version: String,
     pub status: NodeStatus,
     pub shards_serving: u64,
-    /// Size of the shards that it serves.
     pub index_bytes: u64,
-    /// Size of its disk in bytes.
     pub disk_total: u64,
-    /// Free bytes of its disk.
     pub disk_free: u64,
     /// Milliseconds since 1970.
     pub started_at: i64,
@@ -30,9 +24,7 @@ pub struct NodeFacts {
 pub enum NodeStatus {
     #[default]
     Active,
-    /// The node hands its shards over to others.
     Draining,
-    /// The node has shut down in an orderly way.
     Stopped,
     Dead,
 }
@@ -70,7 +62,7 @@ fn number(value: u64) -> i64 {
 impl Catalog {
     /// Writes the row of a node. The row stays unchanged if it is from a later start, or if the
     /// node has stopped since this start.
-    pub async fn write_node(&self, node: &NodeFacts) -> Result<(), CatalogError> {
+    pub async fn write_node(&self, node: &NodeReport) -> Result<(), CatalogError> {
         let written: Result<(), _> = on!(self, pool => sqlx::query(
             "INSERT INTO code_search_indexer_shards (shard_id, generation, http, grpc, version, status, \
              shards_serving, index_bytes, disk_total, disk_free, started_at, last_heartbeat) \
@@ -118,7 +110,6 @@ impl Catalog {
         written.map_err(CatalogError::database("recording a dead node"))
     }
 
-    /// Deletes the row of a node that has left the cluster.
     pub async fn forget_node(&self, name: &str) -> Result<(), CatalogError> {
         let gone: Result<(), _> = on!(self, pool => sqlx::query(
             "DELETE FROM code_search_indexer_shards WHERE shard_id = $1",

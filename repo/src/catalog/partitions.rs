@@ -8,17 +8,16 @@ use sqlx::{AssertSqlSafe, Error, Executor, Postgres};
 use time::{Date, OffsetDateTime};
 
 use super::postgres::Connections;
-use super::usage::{DAY, today};
+use super::usage::{DAY_MILLIS, today};
 use super::{Catalog, CatalogError, Pool, time_of};
 
 pub(super) const EVENTS: &str = "codesearch_events";
 pub(super) const AUDIT: &str = "codesearch_audit";
 pub(super) const USAGE: &str = "codesearch_usage";
 
-/// Days in advance for which partitions are created.
-const AHEAD: i64 = 93;
+const DAYS_AHEAD: i64 = 93;
 /// Limit of partitions that are created at a time; more are missing if no node has run for years.
-const MOST: usize = 24;
+const MAX_NEW_PARTITIONS: usize = 24;
 
 /// Lets one node at a time change partitions. Locking repositories first prevents deadlocks, as
 /// other transactions also lock them before their events.
@@ -32,7 +31,7 @@ type Partition = (String, Option<i64>);
 impl Catalog {
     /// Creates the partitions of this month and the next ones. Drops those of events and usage that
     /// end before the day `first`, in days since 1970. Does nothing in SQLite.
-    pub async fn keep_partitions(&self, first: i64) -> Result<(), CatalogError> {
+    pub async fn maintain_partitions(&self, first: i64) -> Result<(), CatalogError> {
         for table in [EVENTS, AUDIT, USAGE] {
             let make = |existing: &[Partition]| {
                 let last = existing.iter().filter_map(|(_, end)| *end).max();
@@ -44,7 +43,6 @@ impl Catalog {
         self.drop_partitions(USAGE, first).await
     }
 
-    /// Drops the partitions of a table that end before the day `first`.
     pub(super) async fn drop_partitions(
         &self,
         table: &'static str,
@@ -57,19 +55,18 @@ impl Catalog {
         self.change_partitions(table, drop).await
     }
 
-    /// Runs the statements that `change` returns for the partitions of a table.
     async fn change_partitions(
         &self,
         table: &'static str,
         change: impl Fn(&[Partition]) -> Vec<String>,
     ) -> Result<(), CatalogError> {
         let Pool::Postgres(pool) = &self.pool else { return Ok(()) };
-        let changed = changed(pool, table, change).await;
+        let changed = apply_changes(pool, table, change).await;
         changed.map_err(CatalogError::database("changing partitions"))
     }
 }
 
-async fn changed(
+async fn apply_changes(
     pool: &Connections,
     table: &'static str,
     change: impl Fn(&[Partition]) -> Vec<String>,
@@ -105,10 +102,12 @@ async fn partitions<'c>(
 /// Returns the months without partitions, each as its first day and that of the next month.
 fn missing(last: Option<i64>, today: i64) -> impl Iterator<Item = (Date, Date)> {
     let first = last.unwrap_or(today);
-    let month = first_of_month(time_of(first.saturating_mul(DAY)).date());
+    let month = first_of_month(time_of(first.saturating_mul(DAY_MILLIS)).date());
     let months = std::iter::successors(Some(month), |month| Some(next_month(*month)));
     let months = months.map(|month| (month, next_month(month)));
-    months.take_while(move |(month, _)| day_of(*month) <= today + AHEAD).take(MOST)
+    months
+        .take_while(move |(month, _)| day_of(*month) <= today + DAYS_AHEAD)
+        .take(MAX_NEW_PARTITIONS)
 }
 
 fn first_of_month(date: Date) -> Date {
@@ -119,7 +118,6 @@ fn next_month(month: Date) -> Date {
     first_of_month(month.saturating_add(time::Duration::days(31)))
 }
 
-/// Returns a date in days since 1970.
 fn day_of(date: Date) -> i64 {
     (date - OffsetDateTime::UNIX_EPOCH.date()).whole_days()
 }
@@ -168,6 +166,6 @@ mod tests {
         assert_eq!(days(None, today), all);
         assert_eq!(days(Some(20_850), today), all[2..]);
         assert_eq!(days(Some(20_909), today), []);
-        assert_eq!(days(Some(0), today).len(), MOST);
+        assert_eq!(days(Some(0), today).len(), MAX_NEW_PARTITIONS);
     }
 }

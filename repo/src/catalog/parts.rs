@@ -7,17 +7,15 @@ use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
 use super::rows::{Record, RepositoryRow, repository_columns};
-use super::text::{ASKED_AT_ONCE, places};
+use super::text::{MAX_IDS_PER_STATEMENT, placeholders};
 use super::{Catalog, CatalogError, JobKind, read};
 
-/// The parts in which a repository is indexed from now on.
 #[derive(Clone, Debug)]
-pub struct Parts {
+pub struct PartLayout {
     /// Number of parts, including the repository itself.
     pub of: u32,
     /// Parts that may not have a row yet: number, id and shard.
     pub new: Vec<(u32, RepositoryId, u32)>,
-    /// Parts that need no job.
     pub done: HashSet<RepositoryId>,
     /// Job for all other parts.
     pub kind: JobKind,
@@ -29,7 +27,7 @@ pub struct Parts {
 macro_rules! set_parts {
     ($tx:ident, $id:expr, $parts:expr) => {{
         let failed = || CatalogError::database("recording the parts of a repository");
-        let (whole, parts): (Uuid, &$crate::catalog::Parts) = ($id, $parts);
+        let (whole, parts): (Uuid, &$crate::catalog::PartLayout) = ($id, $parts);
         let known = sqlx::query(
             "UPDATE codesearch_repositories SET parts = $2 WHERE id = $1 AND removed_at IS NULL",
         )
@@ -88,7 +86,6 @@ macro_rules! set_parts {
 pub(crate) use set_parts;
 
 impl Catalog {
-    /// Adds the other parts to the record of each repository that is indexed in parts.
     pub(super) async fn with_parts(
         &self,
         mut records: Vec<Record>,
@@ -100,13 +97,13 @@ impl Catalog {
             return Ok(records);
         }
         let mut others: HashMap<Uuid, Vec<Record>> = HashMap::new();
-        for some in wholes.chunks(ASKED_AT_ONCE) {
+        for some in wholes.chunks(MAX_IDS_PER_STATEMENT) {
             let sql = format!(
                 concat!(
                     repository_columns!(),
                     "WHERE r.removed_at IS NULL AND r.part_of IN ({}) ORDER BY r.part"
                 ),
-                places(some.len())
+                placeholders(some.len())
             );
             let rows: Result<Vec<RepositoryRow>, _> = read!(self, pool => {
                 // Safe: the statement contains numbered placeholders and no text from users.

@@ -15,7 +15,6 @@ pub struct PolicyVersion {
     pub version: u64,
     pub created_at: OffsetDateTime,
     pub created_by: String,
-    /// What was changed, and why.
     pub comment: String,
 }
 
@@ -76,7 +75,6 @@ fn stored(version: u64) -> i64 {
 }
 
 impl Catalog {
-    /// Returns the policies of a version, or the newest ones.
     pub async fn policies(&self, version: Option<u64>) -> Result<Option<PolicySet>, CatalogError> {
         let row: Result<Option<PolicyRow>, _> = on!(self, pool => sqlx::query_as(
             "SELECT version, documents, created_at, created_by, comment FROM codesearch_policies \

@@ -9,13 +9,14 @@ use std::future::Future;
 use std::io;
 use std::pin::pin;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::future::{BoxFuture, Either as First, select};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
+use parking_lot::Mutex;
 use sqlx::error::BoxDynError;
 use sqlx::pool::PoolConnection;
 use sqlx::postgres::{
@@ -26,8 +27,8 @@ use sqlx::{ConnectOptions, Connection, Either, Error, Execute, Executor, SqlStr,
 use tokio::runtime::Handle;
 use tokio::time::{sleep, timeout};
 
-use super::failover::{self, Health};
-use super::refusal::{self, Refusal};
+use super::connect_error::{self, ConnectErrorProbe};
+use super::failover::{self, ConnectionHealth};
 use super::{CatalogError, migrations};
 use crate::config::DatabaseUrl;
 
@@ -56,29 +57,25 @@ const FORGET_STATEMENTS: &str = "DEALLOCATE ALL";
 /// URL parameter that turns off prepared statements when it is 0.
 const STATEMENTS: &str = "statement-cache-capacity";
 
-/// A pool of connections to one server.
 #[derive(Clone, Debug)]
 pub(super) struct Connections {
     pool: PgPool,
     address: DatabaseUrl,
     role: Role,
     session: Session,
-    refusal: Arc<Refusal>,
+    refusal: Arc<ConnectErrorProbe>,
     /// Whether the server refused changes when it was last asked.
     is_read_only: Arc<AtomicBool>,
-    /// Time when a connection was last taken, at which the server answered.
+    /// Time at which a connection was last acquired, and the server therefore answered.
     taken: Arc<Mutex<Option<Instant>>>,
 }
 
-/// The use of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
     Primary,
-    /// Only reads that a replica may answer.
     Replica,
 }
 
-/// The lifetime of a session on the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Session {
     Connection,
@@ -90,28 +87,26 @@ enum Session {
 pub(super) struct Lease {
     connection: PoolConnection<Postgres>,
     session: Session,
-    health: Health,
+    health: ConnectionHealth,
 }
 
 /// A transaction; it is rolled back unless it is committed.
 #[derive(Debug)]
-pub(super) struct Work<'a> {
+pub(super) struct LeasedTransaction<'a> {
     transaction: Transaction<'a, Postgres>,
     session: Session,
-    health: &'a Health,
+    health: &'a ConnectionHealth,
 }
 
-pub(super) fn silent() -> Error {
+pub(super) fn timeout_error() -> Error {
     Error::Io(io::Error::new(io::ErrorKind::TimedOut, "the database does not answer"))
 }
 
-/// Waits for an answer, for at most [`ANSWER_TIMEOUT`].
-async fn heard<T>(answer: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    timeout(ANSWER_TIMEOUT, answer).await.unwrap_or_else(|_| Err(silent()))
+async fn with_timeout<T>(answer: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    timeout(ANSWER_TIMEOUT, answer).await.unwrap_or_else(|_| Err(timeout_error()))
 }
 
 impl Connections {
-    /// Opens a pool of at most `most` connections, and the first of them.
     pub(super) async fn open(address: &DatabaseUrl, most: u32) -> Result<Self, Error> {
         let connections = Self::to(address, most, Role::Primary)?;
         connections.acquire().await?;
@@ -141,8 +136,8 @@ impl Connections {
                 let made = Arc::clone(&made);
                 Box::pin(async move {
                     if role == Role::Primary {
-                        let takes_changes = failover::takes_changes(connection).await?;
-                        made.store(!takes_changes, Ordering::Relaxed);
+                        let accepts_writes = failover::accepts_writes(connection).await?;
+                        made.store(!accepts_writes, Ordering::Relaxed);
                     }
                     Ok(())
                 })
@@ -154,10 +149,10 @@ impl Connections {
                         let ping = timeout(PING_TIMEOUT, connection.ping());
                         return Ok(matches!(ping.await, Ok(Ok(()))));
                     }
-                    let asked = timeout(PING_TIMEOUT, failover::takes_changes(connection));
-                    let Ok(Ok(takes_changes)) = asked.await else { return Ok(false) };
-                    taken.store(!takes_changes, Ordering::Relaxed);
-                    Ok(takes_changes || known.age < failover::READ_ONLY_LIFETIME)
+                    let asked = timeout(PING_TIMEOUT, failover::accepts_writes(connection));
+                    let Ok(Ok(accepts_writes)) = asked.await else { return Ok(false) };
+                    taken.store(!accepts_writes, Ordering::Relaxed);
+                    Ok(accepts_writes || known.age < failover::READ_ONLY_LIFETIME)
                 })
             })
             .connect_lazy_with(options);
@@ -187,20 +182,20 @@ impl Connections {
 
     async fn acquire_in_time(&self) -> Result<PoolConnection<Postgres>, Error> {
         let mut acquired = pin!(self.pool.acquire());
-        let most = CONNECT_TIMEOUT.saturating_sub(refusal::TIMEOUT);
+        let most = CONNECT_TIMEOUT.saturating_sub(connect_error::TIMEOUT);
         if let Ok(acquired) = timeout(most, &mut acquired).await {
             return acquired;
         }
         let options = self.pool.connect_options();
-        let said = pin!(self.refusal.ask(&options));
-        let (acquired, said) = match select(acquired, said).await {
+        let reason = pin!(self.refusal.ask(&options));
+        let (acquired, reason) = match select(acquired, reason).await {
             First::Left((acquired, _)) => (acquired, "it does not answer".to_owned()),
-            First::Right((said, acquired)) => (acquired.await, said),
+            First::Right((reason, acquired)) => (acquired.await, reason),
         };
         acquired.map_err(|error| match error {
             Error::PoolTimedOut => Error::Io(io::Error::new(
                 io::ErrorKind::TimedOut,
-                format!("no connection within {CONNECT_TIMEOUT:?}: {said}"),
+                format!("no connection within {CONNECT_TIMEOUT:?}: {reason}"),
             )),
             error => error,
         })
@@ -212,16 +207,16 @@ impl Connections {
         let mut lease = self.lease().await.map_err(failed())?;
         for (ledger, migrator) in migrations::postgres() {
             // One transaction uses one session, with or without a pooler.
-            let mut work = heard(lease.connection.begin()).await.map_err(failed())?;
+            let mut work = with_timeout(lease.connection.begin()).await.map_err(failed())?;
             if self.session == Session::Transaction {
-                heard(work.execute(FORGET_STATEMENTS)).await.map_err(failed())?;
+                with_timeout(work.execute(FORGET_STATEMENTS)).await.map_err(failed())?;
             }
             // This check needs no lock, as a node that was paused during its start may hold it.
-            let mut look = heard(work.begin()).await.map_err(failed())?;
+            let mut look = with_timeout(work.begin()).await.map_err(failed())?;
             let applied = migrations::are_applied(&mut *look, ledger, &migrator);
             let applied = timeout(ANSWER_TIMEOUT, applied).await;
-            let applied = applied.map_err(|_| failed()(silent()))?;
-            heard(look.rollback()).await.map_err(failed())?;
+            let applied = applied.map_err(|_| failed()(timeout_error()))?;
+            with_timeout(look.rollback()).await.map_err(failed())?;
             if applied {
                 continue;
             }
@@ -231,7 +226,7 @@ impl Connections {
                 work.commit().await.map_err(failed())
             };
             let migrated = timeout(MIGRATION_TIMEOUT, migrated).await;
-            migrated.map_err(|_| failed()(silent()))??;
+            migrated.map_err(|_| failed()(timeout_error()))??;
         }
         Ok(())
     }
@@ -239,19 +234,19 @@ impl Connections {
     /// Runs statements that change the tables, on one node at a time.
     pub(super) async fn change_tables(&self, statements: &'static str) -> Result<(), Error> {
         let mut lease = self.lease().await?;
-        let mut work = heard(lease.connection.begin()).await?;
+        let mut work = with_timeout(lease.connection.begin()).await?;
         let changed = async {
             work.execute(LOCK_TABLES).await?;
             work.execute(statements).await?;
             work.commit().await
         };
-        timeout(MIGRATION_TIMEOUT, changed).await.unwrap_or_else(|_| Err(silent()))
+        timeout(MIGRATION_TIMEOUT, changed).await.unwrap_or_else(|_| Err(timeout_error()))
     }
 
     pub(super) async fn lease(&self) -> Result<Lease, Error> {
         let (connection, session) = (self.acquire().await?, self.session);
-        *self.taken.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
-        Ok(Lease { connection, session, health: Health::default() })
+        *self.taken.lock() = Some(Instant::now());
+        Ok(Lease { connection, session, health: ConnectionHealth::default() })
     }
 
     /// Takes a connection for changes. During a failover, the address may still lead to the former
@@ -259,7 +254,7 @@ impl Connections {
     pub(super) async fn lease_for_changes(&self) -> Result<Lease, Error> {
         let mut lease = self.lease().await?;
         if !self.is_read_only.load(Ordering::Relaxed)
-            || heard(failover::takes_changes(&mut lease.connection)).await?
+            || with_timeout(failover::accepts_writes(&mut lease.connection)).await?
         {
             return Ok(lease);
         }
@@ -269,9 +264,8 @@ impl Connections {
         self.lease().await
     }
 
-    /// Returns whether the server has answered since `time`.
     pub(super) fn have_answered_since(&self, time: Instant) -> bool {
-        let taken = *self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let taken = *self.taken.lock();
         taken.is_some_and(|taken| taken > time)
     }
 
@@ -281,10 +275,10 @@ impl Connections {
 }
 
 impl Lease {
-    pub(super) async fn begin(&mut self) -> Result<Work<'_>, Error> {
-        let begun = heard(Connection::begin_with(&mut *self.connection, BEGIN)).await;
+    pub(super) async fn begin(&mut self) -> Result<LeasedTransaction<'_>, Error> {
+        let begun = with_timeout(Connection::begin_with(&mut *self.connection, BEGIN)).await;
         let transaction = self.health.note(begun)?;
-        Ok(Work { transaction, session: self.session, health: &self.health })
+        Ok(LeasedTransaction { transaction, session: self.session, health: &self.health })
     }
 }
 
@@ -292,7 +286,7 @@ impl Drop for Lease {
     fn drop(&mut self) {
         // The pool waits until the server has finished everything, which may take forever.
         let returned = self.connection.return_to_pool();
-        if self.health.is_over() {
+        if self.health.is_broken() {
             // Dropping `returned` closes the connection.
             return;
         }
@@ -302,19 +296,19 @@ impl Drop for Lease {
     }
 }
 
-impl Work<'_> {
+impl LeasedTransaction<'_> {
     pub(super) async fn commit(self) -> Result<(), Error> {
-        self.health.note(heard(self.transaction.commit()).await)
+        self.health.note(with_timeout(self.transaction.commit()).await)
     }
 }
 
 /// A statement that stays prepared only if the next statement has the same session.
-struct Prepared<E> {
+struct SessionQuery<E> {
     query: E,
     session: Session,
 }
 
-impl<'q, E: Execute<'q, Postgres>> Execute<'q, Postgres> for Prepared<E> {
+impl<'q, E: Execute<'q, Postgres>> Execute<'q, Postgres> for SessionQuery<E> {
     fn sql(self) -> SqlStr {
         self.query.sql()
     }
@@ -332,15 +326,14 @@ impl<'q, E: Execute<'q, Postgres>> Execute<'q, Postgres> for Prepared<E> {
     }
 }
 
-/// A statement that can be run again.
 #[derive(Clone)]
-struct Repeatable {
+struct RepeatableQuery {
     sql: SqlStr,
     arguments: Option<PgArguments>,
     is_persistent: bool,
 }
 
-impl Repeatable {
+impl RepeatableQuery {
     fn new<'q>(mut query: impl Execute<'q, Postgres>) -> Result<Self, Error> {
         let arguments = query.take_arguments().map_err(Error::Encode)?;
         let is_persistent = query.persistent();
@@ -348,7 +341,7 @@ impl Repeatable {
     }
 }
 
-impl Execute<'_, Postgres> for Repeatable {
+impl Execute<'_, Postgres> for RepeatableQuery {
     fn sql(self) -> SqlStr {
         self.sql
     }
@@ -368,10 +361,9 @@ impl Execute<'_, Postgres> for Repeatable {
 
 type Step = Either<PgQueryResult, PgRow>;
 
-/// Runs a statement and returns the parts of the answer, each with a deadline.
 fn steps<'e, 'q: 'e, E>(
     connection: &'e mut PgConnection,
-    health: &'e Health,
+    health: &'e ConnectionHealth,
     query: E,
 ) -> BoxStream<'e, Result<Step, Error>>
 where
@@ -379,13 +371,13 @@ where
 {
     let steps = connection.fetch_many(query);
     let next = move |mut steps: BoxStream<'e, Result<Step, Error>>| async move {
-        let step = health.note(heard(steps.try_next()).await)?;
+        let step = health.note(with_timeout(steps.try_next()).await)?;
         Ok(step.map(|step| (step, steps)))
     };
     stream::try_unfold(steps, next).boxed()
 }
 
-impl<'c> Executor<'c> for &'c mut Work<'_> {
+impl<'c> Executor<'c> for &'c mut LeasedTransaction<'_> {
     type Database = Postgres;
 
     fn fetch_many<'e, 'q: 'e, E>(self, query: E) -> BoxStream<'e, Result<Step, Error>>
@@ -393,7 +385,7 @@ impl<'c> Executor<'c> for &'c mut Work<'_> {
         'c: 'e,
         E: 'q + Execute<'q, Postgres>,
     {
-        steps(&mut self.transaction, self.health, Prepared { query, session: self.session })
+        steps(&mut self.transaction, self.health, SessionQuery { query, session: self.session })
     }
 
     fn fetch_optional<'e, 'q: 'e, E>(self, query: E) -> BoxFuture<'e, Result<Option<PgRow>, Error>>
@@ -401,8 +393,8 @@ impl<'c> Executor<'c> for &'c mut Work<'_> {
         'c: 'e,
         E: 'q + Execute<'q, Postgres>,
     {
-        let query = Prepared { query, session: self.session };
-        let (health, answer) = (self.health, heard(self.transaction.fetch_optional(query)));
+        let query = SessionQuery { query, session: self.session };
+        let (health, answer) = (self.health, with_timeout(self.transaction.fetch_optional(query)));
         Box::pin(async move { health.note(answer.await) })
     }
 
@@ -415,18 +407,17 @@ impl<'c> Executor<'c> for &'c mut Work<'_> {
         'c: 'e,
     {
         let health = self.health;
-        let answer = heard(self.transaction.prepare_with(sql, parameters));
+        let answer = with_timeout(self.transaction.prepare_with(sql, parameters));
         Box::pin(async move { health.note(answer.await) })
     }
 }
 
 impl Connections {
-    /// Runs a statement on a separate connection. If the server refused it because it is read-only,
-    /// nothing was changed, and the statement is tried once more.
+    /// Runs a statement on a separate connection, and once more if a read-only server refused it.
     async fn run<T, F>(
         &self,
-        query: Repeatable,
-        run: impl Fn(Lease, Repeatable) -> F,
+        query: RepeatableQuery,
+        run: impl Fn(Lease, RepeatableQuery) -> F,
     ) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,
@@ -441,7 +432,7 @@ impl Connections {
     }
 }
 
-async fn fetch_steps(mut lease: Lease, query: Repeatable) -> Result<Vec<Step>, Error> {
+async fn fetch_steps(mut lease: Lease, query: RepeatableQuery) -> Result<Vec<Step>, Error> {
     match lease.session {
         Session::Connection => {
             steps(&mut lease.connection, &lease.health, query).try_collect().await
@@ -455,10 +446,10 @@ async fn fetch_steps(mut lease: Lease, query: Repeatable) -> Result<Vec<Step>, E
     }
 }
 
-async fn fetch_first(mut lease: Lease, query: Repeatable) -> Result<Option<PgRow>, Error> {
+async fn fetch_first(mut lease: Lease, query: RepeatableQuery) -> Result<Option<PgRow>, Error> {
     match lease.session {
         Session::Connection => {
-            let answer = heard(lease.connection.fetch_optional(query)).await;
+            let answer = with_timeout(lease.connection.fetch_optional(query)).await;
             lease.health.note(answer)
         }
         Session::Transaction => {
@@ -470,7 +461,6 @@ async fn fetch_first(mut lease: Lease, query: Repeatable) -> Result<Option<PgRow
     }
 }
 
-/// Runs each statement on a separate connection.
 impl<'c> Executor<'c> for &'c Connections {
     type Database = Postgres;
 
@@ -479,7 +469,7 @@ impl<'c> Executor<'c> for &'c Connections {
         'c: 'e,
         E: 'q + Execute<'q, Postgres>,
     {
-        let query = Repeatable::new(query);
+        let query = RepeatableQuery::new(query);
         let all = async move {
             let all = self.run(query?, fetch_steps).await?;
             Ok::<_, Error>(stream::iter(all.into_iter().map(Ok)))
@@ -492,7 +482,7 @@ impl<'c> Executor<'c> for &'c Connections {
         'c: 'e,
         E: 'q + Execute<'q, Postgres>,
     {
-        let query = Repeatable::new(query);
+        let query = RepeatableQuery::new(query);
         Box::pin(async move { self.run(query?, fetch_first).await })
     }
 
@@ -505,7 +495,7 @@ impl<'c> Executor<'c> for &'c Connections {
         'c: 'e,
     {
         Box::pin(async move {
-            heard(self.lease().await?.connection.prepare_with(sql, parameters)).await
+            with_timeout(self.lease().await?.connection.prepare_with(sql, parameters)).await
         })
     }
 }

@@ -5,22 +5,22 @@
 //! answer with the data that they have.
 
 use std::str::FromStr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use sqlx::Error;
 use sqlx::postgres::PgConnectOptions;
 use tokio::time::{sleep, timeout};
 
 use super::CatalogError;
-use super::postgres::{Connections, Role, silent};
+use super::postgres::{Connections, Role, timeout_error};
 use crate::config::DatabaseUrl;
 
 const POSITION_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause after a failure, during which a server is not asked.
-const PAUSE: Duration = Duration::from_secs(5);
-/// Limit for waiting until a replica has caught up.
+const BACKOFF: Duration = Duration::from_secs(5);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(20);
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(4);
 
@@ -41,9 +41,9 @@ pub(super) struct ReadReplicas {
     identity: String,
     /// Newest known position of the database.
     committed: AtomicI64,
-    database_pause: Pause,
+    database_pause: Backoff,
     all: Vec<ReadReplica>,
-    /// Number of reads, which decides whose turn it is.
+    /// Counter for round robin among the replicas.
     reads: AtomicUsize,
 }
 
@@ -52,16 +52,15 @@ pub(super) struct ReadReplica {
     /// Host and port, without credentials.
     address: String,
     connections: Connections,
-    pause: Pause,
+    pause: Backoff,
 }
 
-/// The start of the last [`PAUSE`], during which a failed server is not asked.
 #[derive(Debug, Default)]
-struct Pause(Mutex<Option<Instant>>);
+struct Backoff(Mutex<Option<Instant>>);
 
-impl Pause {
+impl Backoff {
     fn begin(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *self.0.lock() = Some(Instant::now());
     }
 
     fn is_over(&self) -> bool {
@@ -70,8 +69,8 @@ impl Pause {
 
     /// Returns whether the pause is over, or the server has answered since it began.
     fn is_over_if(&self, has_answered_since: impl FnOnce(Instant) -> bool) -> bool {
-        let began = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        began.is_none_or(|began| began.elapsed() >= PAUSE || has_answered_since(began))
+        let began = *self.0.lock();
+        began.is_none_or(|began| began.elapsed() >= BACKOFF || has_answered_since(began))
     }
 }
 
@@ -92,7 +91,7 @@ impl ReadReplicas {
             Ok(ReadReplica {
                 address: format!("{}:{}", options.get_host(), options.get_port()),
                 connections: Connections::to(address, most, Role::Replica)?,
-                pause: Pause::default(),
+                pause: Backoff::default(),
             })
         };
         let all = addresses.iter().map(replica).collect::<Result<_, Error>>().map_err(failed())?;
@@ -116,7 +115,7 @@ impl ReadReplicas {
             database: database.clone(),
             identity,
             committed: AtomicI64::new(committed),
-            database_pause: Pause::default(),
+            database_pause: Backoff::default(),
             all,
             reads: AtomicUsize::new(0),
         })))
@@ -203,5 +202,5 @@ impl ReadReplica {
 
 async fn position(server: &Connections, statement: &'static str) -> Result<(String, i64), Error> {
     let position = sqlx::query_as(statement).fetch_one(server);
-    timeout(POSITION_TIMEOUT, position).await.unwrap_or_else(|_| Err(silent()))
+    timeout(POSITION_TIMEOUT, position).await.unwrap_or_else(|_| Err(timeout_error()))
 }

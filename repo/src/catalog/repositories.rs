@@ -6,13 +6,13 @@ use aeterna_index::RepositoryId;
 use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
-use super::parts::{Parts, set_parts};
+use super::parts::{PartLayout, set_parts};
 use super::rows::{Record, RepositoryRow, known_state, repository_columns};
 use super::stages::{archive_condition, record_transition, staged};
-use super::text::{ASKED_AT_ONCE, escape_like, places};
+use super::text::{MAX_IDS_PER_STATEMENT, escape_like, placeholders};
 use super::{
-    Catalog, CatalogError, JobKind, Staged, count_change, count_repositories, in_transaction, now,
-    on, read, request_job,
+    Catalog, CatalogError, JobKind, StageColumns, count_change, count_repositories, in_transaction,
+    now, on, read, request_job,
 };
 use crate::manager::ListFilter;
 use crate::repository::{Revision, State};
@@ -26,35 +26,27 @@ pub struct NewRepository {
     pub url: String,
     /// Equal for all URLs of the same repository.
     pub url_key: String,
-    /// Globs of branches and tags.
     pub branches: Vec<String>,
     pub state: State,
 }
 
 #[derive(Clone, Debug)]
-pub enum Inserted {
+pub enum InsertOutcome {
     New(Record),
-    /// The tenant already has a repository with this URL.
     SameUrl(Record),
-    /// The tenant already has a repository with this name and another URL.
     NameTaken(Record),
 }
 
-/// The results of fetching a repository.
 #[derive(Clone, Debug)]
 pub struct FetchedFacts {
     pub default_branch: Option<String>,
-    /// Size of the mirror.
     pub size_bytes: u64,
     pub license: Option<String>,
 }
 
-/// The results of indexing a repository.
 #[derive(Clone, Debug)]
 pub struct IndexedFacts {
-    /// The commit of every indexed revision.
     pub revisions: BTreeMap<String, String>,
-    /// Distinct documents.
     pub document_count: u64,
 }
 
@@ -79,7 +71,7 @@ impl Catalog {
 
     /// Adds a repository, and a job that indexes it, unless its tenant has one with its URL or
     /// name.
-    pub async fn insert(&self, new: &NewRepository) -> Result<Inserted, CatalogError> {
+    pub async fn insert(&self, new: &NewRepository) -> Result<InsertOutcome, CatalogError> {
         let branches = serde_json::to_string(&new.branches).unwrap_or_else(|_| "[]".to_owned());
         let at = now();
         let inserted = in_transaction!(self, "adding a repository", tx => {
@@ -119,12 +111,12 @@ impl Catalog {
         });
         if inserted {
             if let Some(record) = self.record(new.id).await? {
-                return Ok(Inserted::New(record));
+                return Ok(InsertOutcome::New(record));
             }
         } else if let Some(record) = self.find_url(&new.tenant, &new.url_key).await? {
-            return Ok(Inserted::SameUrl(record));
+            return Ok(InsertOutcome::SameUrl(record));
         } else if let Some(record) = self.find_name(&new.tenant, &new.name).await? {
-            return Ok(Inserted::NameTaken(record));
+            return Ok(InsertOutcome::NameTaken(record));
         }
         // The repository was removed between two statements; the caller may try again.
         Err(CatalogError::Database {
@@ -270,7 +262,7 @@ impl Catalog {
     }
 
     /// Returns every repository of every tenant, including removed ones.
-    pub async fn everything(&self) -> Result<Vec<Record>, CatalogError> {
+    pub async fn all_records(&self) -> Result<Vec<Record>, CatalogError> {
         let rows: Result<Vec<RepositoryRow>, _> = on!(self, pool => sqlx::query_as(
             concat!(repository_columns!(), "ORDER BY r.tenant, r.name"),
         )
@@ -286,8 +278,8 @@ impl Catalog {
         ids: &[RepositoryId],
     ) -> Result<HashMap<RepositoryId, State>, CatalogError> {
         let mut known = HashMap::new();
-        for some in ids.chunks(ASKED_AT_ONCE) {
-            let places = places(some.len());
+        for some in ids.chunks(MAX_IDS_PER_STATEMENT) {
+            let places = placeholders(some.len());
             let sql =
                 format!("SELECT id, state FROM codesearch_repositories WHERE id IN ({places})");
             let rows: Result<Vec<(Uuid, String)>, _> = on!(self, pool => {
@@ -307,11 +299,11 @@ impl Catalog {
         rows: Vec<RepositoryRow>,
     ) -> Result<Vec<Record>, CatalogError> {
         let mut revisions: HashMap<Uuid, Vec<Revision>> = HashMap::new();
-        for part in rows.chunks(ASKED_AT_ONCE) {
+        for part in rows.chunks(MAX_IDS_PER_STATEMENT) {
             let sql = format!(
                 "SELECT repository_id, name, commit_id FROM codesearch_revisions \
                  WHERE repository_id IN ({})",
-                places(part.len())
+                placeholders(part.len())
             );
             let found: Result<Vec<(Uuid, String, String)>, _> = read!(self, pool => {
                 // Safe: the statement contains numbered placeholders and no text from users.
@@ -341,7 +333,6 @@ impl Catalog {
         self.move_to(id, to, "").await
     }
 
-    /// Changes the state like [`Catalog::set_state`], and records the reason.
     pub(crate) async fn move_to(
         &self,
         id: RepositoryId,
@@ -353,7 +344,7 @@ impl Catalog {
                 if !before.state.may_become(to) {
                     return Err(CatalogError::Transition { from: before.state, to });
                 }
-                let after = Staged { state: to, ..before };
+                let after = StageColumns { state: to, ..before };
                 record_transition!(self, tx, id.0, (before.stage(), after.stage()), (None, why));
             }
             sqlx::query(
@@ -413,7 +404,7 @@ impl Catalog {
         &self,
         id: RepositoryId,
         facts: &IndexedFacts,
-        parts: Option<&Parts>,
+        parts: Option<&PartLayout>,
         request: i64,
     ) -> Result<bool, CatalogError> {
         let failed = || CatalogError::database("recording an indexing");
@@ -436,7 +427,7 @@ impl Catalog {
                 .map_err(failed())?;
             }
             if let Some(before) = staged!(tx, id.0).filter(|one| one.state == State::Indexing) {
-                let after = Staged { state: State::Ready, ..before };
+                let after = StageColumns { state: State::Ready, ..before };
                 let stages = (before.stage(), after.stage());
                 record_transition!(self, tx, id.0, stages, (None, "it was indexed"));
                 sqlx::query(
@@ -510,7 +501,6 @@ impl Catalog {
         Ok(())
     }
 
-    /// Deletes a repository with everything that is stored about it.
     pub async fn delete(&self, id: RepositoryId) -> Result<(), CatalogError> {
         let failed = || CatalogError::database("deleting a repository");
         in_transaction!(self, "deleting a repository", tx => {

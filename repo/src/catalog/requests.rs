@@ -13,7 +13,6 @@ use super::text::{check_text, json_list, shortened};
 use super::{Catalog, CatalogError, in_transaction, now, on, read, time_of};
 use crate::git::RemoteUrl;
 
-/// Limit of pending requests for each principal.
 pub const MAX_PENDING_REQUESTS: u32 = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -22,14 +21,12 @@ pub enum RequestState {
     Pending,
     Approved,
     Rejected,
-    /// The request was withdrawn.
     Cancelled,
 }
 
 impl RequestState {
     pub const ALL: [Self; 4] = [Self::Pending, Self::Approved, Self::Rejected, Self::Cancelled];
 
-    /// Returns the name in the catalog, the API and commands.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Pending => "pending",
@@ -67,7 +64,6 @@ pub enum Decision {
 }
 
 impl Decision {
-    /// Returns the state of a request after this decision.
     pub fn state(self) -> RequestState {
         match self {
             Self::Approve => RequestState::Approved,
@@ -84,15 +80,13 @@ pub struct NewRequest {
     pub url: RemoteUrl,
     /// `owner/name`; taken from the URL if `None`.
     pub name: Option<String>,
-    /// Globs of branches and tags.
     pub branches: Vec<String>,
     pub reason: String,
     pub requested_by: String,
 }
 
-/// The result of [`Catalog::create_request`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Requested {
+pub struct RequestOutcome {
     pub request: RepositoryRequest,
     /// Whether the request is new; otherwise it may be another principal's.
     pub created: bool,
@@ -105,7 +99,6 @@ pub struct RepositoryRequest {
     pub url: String,
     /// `owner/name`; taken from the URL if `None`.
     pub name: Option<String>,
-    /// Globs of branches and tags.
     pub branches: Vec<String>,
     pub reason: String,
     pub state: RequestState,
@@ -113,11 +106,8 @@ pub struct RepositoryRequest {
     pub requested_by: String,
     pub decided_at: Option<OffsetDateTime>,
     pub decided_by: Option<String>,
-    /// Reason for the decision.
     pub comment: Option<String>,
-    /// Repository that was added for the request.
     pub repository: Option<RepositoryId>,
-    /// Reason why no repository can be added.
     pub failure: Option<String>,
 }
 
@@ -131,7 +121,6 @@ pub struct RequestFilter {
     pub limit: u32,
 }
 
-/// Lists the columns of `RequestRow`.
 macro_rules! request_columns {
     () => {
         "id, tenant, url, name, branches, reason, state, requested_at, requested_by, decided_at, \
@@ -202,7 +191,7 @@ impl Catalog {
     ///
     /// # Errors
     /// [`CatalogError::TooManyRequests`] if the principal has [`MAX_PENDING_REQUESTS`].
-    pub async fn create_request(&self, new: &NewRequest) -> Result<Requested, CatalogError> {
+    pub async fn create_request(&self, new: &NewRequest) -> Result<RequestOutcome, CatalogError> {
         check_text("the name", new.name.as_deref().unwrap_or_default())?;
         check_text("the reason", &new.reason)?;
         check_text("the principal", &new.requested_by)?;
@@ -262,7 +251,7 @@ impl Catalog {
             .map_err(failed())?
         });
         let request = row.into_request()?;
-        Ok(Requested { created: request.id == id, request })
+        Ok(RequestOutcome { created: request.id == id, request })
     }
 
     pub async fn request(
@@ -371,7 +360,6 @@ impl Catalog {
         }
     }
 
-    /// Records why no repository can be added for an approved request.
     pub async fn fail_request(&self, id: Uuid, reason: &str) -> Result<(), CatalogError> {
         // A repository that another node has added meanwhile takes precedence.
         let failed = on!(self, pool => sqlx::query(

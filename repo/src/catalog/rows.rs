@@ -3,11 +3,10 @@
 use aeterna_index::{ForgeTexts, Part, RepositoryId, RepositoryInfo};
 use uuid::Uuid;
 
-use super::described::topics;
+use super::descriptions::topics;
 use super::{CatalogError, time_of};
 use crate::repository::{Readiness, Repository, Revision, State};
 
-/// Selects the columns of [`RepositoryRow`], from repositories joined with their jobs.
 macro_rules! repository_columns {
     () => {
         "SELECT r.id, r.tenant, r.name, r.url, r.branches, r.state, r.default_branch, r.fork, \
@@ -97,7 +96,6 @@ from_row!(RepositoryRow {
     next_attempt_at,
 });
 
-/// A repository as the catalog stores it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Record {
     /// Progress, symbols and the position in the queue are missing, as only the worker and the

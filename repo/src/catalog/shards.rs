@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::rows::{Record, RepositoryRow, repository_columns};
 use super::{Catalog, CatalogError, in_transaction, on};
 
-const ASSIGNED_AT_ONCE: i64 = 1_000;
+const ASSIGN_BATCH: i64 = 1_000;
 
 /// The right to change the repositories of a shard while it is owned under an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +18,6 @@ pub struct Fence {
     pub epoch: u64,
 }
 
-/// Counters of the changes to a shard's repositories.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Changes {
     /// Grows when a repository is added, changed or marked as removed.
@@ -77,7 +76,6 @@ impl Catalog {
         Ok(self.cluster().await?.is_some())
     }
 
-    /// Returns the cluster that uses the catalog, and its number of shards.
     pub async fn cluster(&self) -> Result<Option<(Uuid, u32)>, CatalogError> {
         let row: Result<Option<(Uuid, i64)>, _> = on!(self, pool => sqlx::query_as(
             "SELECT cluster_id, shards FROM codesearch_cluster",
@@ -130,7 +128,7 @@ impl Catalog {
             let ids: Result<Vec<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
                 "SELECT id FROM codesearch_repositories WHERE shard IS NULL LIMIT $1",
             )
-            .bind(ASSIGNED_AT_ONCE)
+            .bind(ASSIGN_BATCH)
             .fetch_all(pool)
             .await);
             let ids = ids.map_err(CatalogError::database("listing repositories"))?;
@@ -162,7 +160,6 @@ impl Catalog {
         self.all_with_revisions(rows).await
     }
 
-    /// Returns the repositories of a shard whose last change has a number above `changes`.
     pub(crate) async fn changed_since(
         &self,
         shard: u32,

@@ -6,14 +6,13 @@ use uuid::Uuid;
 use super::rows::from_row;
 use super::{Catalog, CatalogError, on};
 
-/// A server that uses the database, or wants to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SoleServer {
     /// Stays the same across restarts.
     pub server: Uuid,
-    /// New for each start.
+    /// Changes with each start.
     pub start: Uuid,
-    /// Name for people.
+    /// Display name.
     pub name: String,
     /// Grows while the server runs.
     pub beats: i64,
@@ -23,9 +22,8 @@ from_row!(SoleServer { server, start, name, beats });
 
 impl Catalog {
     /// Reserves the database for a server if it is free, if the server had it at its last start, or
-    /// if the row of the other server has not changed since `silent` was read. Otherwise returns
-    /// the other server.
-    pub async fn take_database(
+    /// if the other server's row still equals `silent`. Otherwise returns the other server.
+    pub async fn acquire_database(
         &self,
         new: &SoleServer,
         silent: Option<&SoleServer>,
@@ -60,7 +58,7 @@ impl Catalog {
     }
 
     /// Records that a server still runs. Returns whether it still has the database.
-    pub async fn keep_database(&self, start: Uuid) -> Result<bool, CatalogError> {
+    pub async fn renew_database(&self, start: Uuid) -> Result<bool, CatalogError> {
         let kept = on!(self, pool => sqlx::query(
             "UPDATE codesearch_server SET beats = beats + 1 WHERE start = $1",
         )
@@ -71,8 +69,7 @@ impl Catalog {
         Ok(kept.map_err(CatalogError::database("keeping other servers away"))? == 1)
     }
 
-    /// Releases the database for other servers.
-    pub async fn leave_database(&self, start: Uuid) -> Result<(), CatalogError> {
+    pub async fn release_database(&self, start: Uuid) -> Result<(), CatalogError> {
         let left = on!(self, pool => sqlx::query("DELETE FROM codesearch_server WHERE start = $1")
             .bind(start)
             .execute(pool)

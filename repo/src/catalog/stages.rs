@@ -9,7 +9,6 @@ use super::{Catalog, CatalogError, read, time_of};
 use crate::repository::State;
 use crate::stage::Stage;
 
-/// A change of a repository's stage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transition {
     pub at: OffsetDateTime,
@@ -20,15 +19,14 @@ pub struct Transition {
     pub reason: String,
 }
 
-/// The values that determine the stage of a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Staged {
+pub(crate) struct StageColumns {
     pub(crate) state: State,
     pub(crate) phase: Option<ArchivePhase>,
     pub(crate) is_indexed: bool,
 }
 
-impl Staged {
+impl StageColumns {
     pub(crate) fn parse(
         (state, phase, indexed_at): (String, Option<String>, Option<i64>),
     ) -> Result<Self, CatalogError> {
@@ -43,7 +41,6 @@ impl Staged {
 }
 
 impl Stage {
-    /// Returns the stage of a repository from its state, and its phase of archiving.
     pub fn of(state: State, phase: Option<ArchivePhase>) -> Self {
         let is_on_its_way = matches!(state, State::Approved | State::Cloning | State::Indexing);
         match phase {
@@ -55,7 +52,7 @@ impl Stage {
 }
 
 /// Returns the SQL condition that, together with the state, selects repositories `r` in a stage. It
-/// follows the same rules as [`super::Keeping::stage`].
+/// follows the same rules as [`super::ArchiveStatus::stage`].
 pub(super) fn archive_condition(stage: Stage) -> String {
     let archiving = "a.phase = 'archiving' OR (a.phase = 'archived' AND NOT a.cleared)";
     let restoring = "(a.phase = 'restoring' AND r.state <> 'error')";
@@ -83,7 +80,7 @@ macro_rules! staged {
         .fetch_optional(&mut *$tx)
         .await
         .map_err(CatalogError::database("reading a state"))?;
-        row.map($crate::catalog::Staged::parse).transpose()?
+        row.map($crate::catalog::StageColumns::parse).transpose()?
     }};
 }
 
@@ -125,7 +122,6 @@ macro_rules! record_transition {
 pub(crate) use {record_transition, staged};
 
 impl Catalog {
-    /// Returns the latest changes of a repository's stage, newest first.
     pub async fn transitions(
         &self,
         id: RepositoryId,

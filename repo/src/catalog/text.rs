@@ -6,8 +6,7 @@ use super::CatalogError;
 
 /// Limit for names, reasons, comments and descriptions, in characters.
 const MAX_TEXT: usize = 2_000;
-/// Limit of ids in one statement.
-pub(super) const ASKED_AT_ONCE: usize = 500;
+pub(super) const MAX_IDS_PER_STATEMENT: usize = 500;
 
 /// Refuses a text that is too long, or that PostgreSQL cannot store.
 pub(super) fn check_text(what: &'static str, text: &str) -> Result<(), CatalogError> {
@@ -30,13 +29,11 @@ pub(super) fn json_list<'a>(names: impl IntoIterator<Item = &'a str>) -> String 
     names.into_iter().collect::<Value>().to_string()
 }
 
-/// Returns `count` numbered placeholders for a statement.
-pub(super) fn places(count: usize) -> String {
+pub(super) fn placeholders(count: usize) -> String {
     let places: Vec<String> = (1..=count).map(|place| format!("${place}")).collect();
     places.join(", ")
 }
 
-/// Escapes a text so that `LIKE … ESCAPE '\'` takes it literally.
 pub(super) fn escape_like(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {

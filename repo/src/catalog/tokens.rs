@@ -27,7 +27,6 @@ pub struct TokenFilter {
     pub limit: u32,
 }
 
-/// Lists the columns of `TokenRow`.
 macro_rules! token_columns {
     () => {
         "id, tenant, principal, description, roles, groups, scopes, hash, created_at, created_by, \
@@ -96,7 +95,6 @@ impl TokenRow {
 }
 
 impl Catalog {
-    /// Adds a token. Its times are stored in milliseconds.
     pub async fn insert_token(&self, token: &TokenRecord) -> Result<(), CatalogError> {
         check_text("the principal", &token.principal)?;
         check_text("the creator", &token.created_by)?;

@@ -7,21 +7,19 @@ use sqlx::AssertSqlSafe;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::text::{ASKED_AT_ONCE, places};
+use super::text::{MAX_IDS_PER_STATEMENT, placeholders};
 use super::{Catalog, CatalogError, Pool, in_transaction, now, on, read, time_of};
 
-/// Milliseconds of a day.
-pub(super) const DAY: i64 = 24 * 60 * 60 * 1000;
+pub(super) const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 /// Id that stands for all repositories of a tenant.
 const ALL: Uuid = Uuid::nil();
 /// Tenant whose rows record the days on which a node ran.
 const NODES: &str = "";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Used {
+pub struct UsageCounts {
     /// For a repository, only searches that found something in it.
     pub searches: u64,
-    /// Files that were read.
     pub reads: u64,
 }
 
@@ -30,13 +28,12 @@ pub struct RepositoryUsage {
     pub id: RepositoryId,
     /// `None` if the repository was removed.
     pub name: Option<String>,
-    pub used: Used,
-    /// Last day on which it was used.
+    pub used: UsageCounts,
     pub last: OffsetDateTime,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Idle {
+pub struct IdleRepository {
     pub id: RepositoryId,
     pub tenant: String,
     /// Day on which it was last used, or added, in days since 1970.
@@ -49,16 +46,16 @@ pub(crate) fn today() -> i64 {
 }
 
 pub(super) fn day_of(millis: i64) -> i64 {
-    millis.div_euclid(DAY)
+    millis.div_euclid(DAY_MILLIS)
 }
 
 fn count(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
-fn used(searches: i64, reads: i64) -> Used {
+fn used(searches: i64, reads: i64) -> UsageCounts {
     let number = |number| u64::try_from(number).unwrap_or(0);
-    Used { searches: number(searches), reads: number(reads) }
+    UsageCounts { searches: number(searches), reads: number(reads) }
 }
 
 impl Catalog {
@@ -67,7 +64,7 @@ impl Catalog {
     pub async fn add_usage(
         &self,
         day: i64,
-        counts: &[((String, Option<RepositoryId>), Used)],
+        counts: &[((String, Option<RepositoryId>), UsageCounts)],
     ) -> Result<(), CatalogError> {
         in_transaction!(self, "recording usage", tx => {
             for ((tenant, repository), used) in counts {
@@ -92,8 +89,8 @@ impl Catalog {
     }
 
     /// Records that a node runs today, and deletes the counts of days before `first`.
-    pub(crate) async fn keep_usage_since(&self, first: i64) -> Result<(), CatalogError> {
-        self.add_usage(today(), &[((NODES.to_owned(), None), Used::default())]).await?;
+    pub(crate) async fn expire_usage(&self, first: i64) -> Result<(), CatalogError> {
+        self.add_usage(today(), &[((NODES.to_owned(), None), UsageCounts::default())]).await?;
         let statement = match &self.pool {
             Pool::Sqlite(_) => "DELETE FROM codesearch_usage WHERE day < $1",
             // The other partitions are dropped as a whole.
@@ -107,8 +104,7 @@ impl Catalog {
         removed.map_err(CatalogError::database("expiring usage"))
     }
 
-    /// Returns the days on which a node ran, latest first.
-    pub(crate) async fn days_of_nodes(&self) -> Result<Vec<i64>, CatalogError> {
+    pub(crate) async fn days_with_running_nodes(&self) -> Result<Vec<i64>, CatalogError> {
         let rows: Result<Vec<(i64,)>, _> = on!(self, pool => sqlx::query_as(
             "SELECT day FROM codesearch_usage WHERE tenant = $1 ORDER BY day DESC",
         )
@@ -126,7 +122,7 @@ impl Catalog {
         &self,
         since: i64,
         (after, limit): (RepositoryId, u32),
-    ) -> Result<Vec<Idle>, CatalogError> {
+    ) -> Result<Vec<IdleRepository>, CatalogError> {
         type Row = (Uuid, String, i64, Option<i64>);
         let rows: Result<Vec<Row>, _> = on!(self, pool => sqlx::query_as(
             "SELECT r.id, r.tenant, r.created_at, \
@@ -141,7 +137,7 @@ impl Catalog {
                WHERE u.repository_id = r.id AND u.day >= $3) \
              AND r.id > $5 ORDER BY r.id LIMIT $4",
         )
-        .bind(since.saturating_mul(DAY))
+        .bind(since.saturating_mul(DAY_MILLIS))
         .bind(self.fence.map_or(-1, |fence| i64::from(fence.shard)))
         .bind(since)
         .bind(i64::from(limit))
@@ -149,7 +145,7 @@ impl Catalog {
         .fetch_all(pool)
         .await);
         let rows = rows.map_err(CatalogError::database("listing unused repositories"))?;
-        let idle = rows.into_iter().map(|(id, tenant, created_at, last)| Idle {
+        let idle = rows.into_iter().map(|(id, tenant, created_at, last)| IdleRepository {
             id: RepositoryId(id),
             tenant,
             last: last.unwrap_or(i64::MIN).max(day_of(created_at)),
@@ -184,7 +180,7 @@ impl Catalog {
             id: RepositoryId(id),
             name,
             used: used(searches, reads),
-            last: time_of(day.saturating_mul(DAY)),
+            last: time_of(day.saturating_mul(DAY_MILLIS)),
         });
         Ok(usage.collect())
     }
@@ -196,7 +192,7 @@ impl Catalog {
         tenant: &str,
         repository: Option<RepositoryId>,
         days: u32,
-    ) -> Result<Vec<(OffsetDateTime, Used)>, CatalogError> {
+    ) -> Result<Vec<(OffsetDateTime, UsageCounts)>, CatalogError> {
         let rows: Result<Vec<(i64, i64, i64)>, _> = read!(self, pool => sqlx::query_as(
             "SELECT day, searches, reads FROM codesearch_usage \
              WHERE tenant = $1 AND day > $2 AND repository_id = $3 ORDER BY day DESC",
@@ -208,12 +204,11 @@ impl Catalog {
         .await);
         let rows = rows.map_err(CatalogError::database("reading usage"))?;
         let day = |(day, searches, reads): (i64, i64, i64)| {
-            (time_of(day.saturating_mul(DAY)), used(searches, reads))
+            (time_of(day.saturating_mul(DAY_MILLIS)), used(searches, reads))
         };
         Ok(rows.into_iter().map(day).collect())
     }
 
-    /// Returns how many files of some repositories were read on each of the last `days`.
     pub(crate) async fn daily_reads(
         &self,
         tenant: &str,
@@ -221,8 +216,8 @@ impl Catalog {
         days: u32,
     ) -> Result<BTreeMap<OffsetDateTime, u64>, CatalogError> {
         let mut reads = BTreeMap::new();
-        for some in repositories.chunks(ASKED_AT_ONCE) {
-            let ids = places(some.len());
+        for some in repositories.chunks(MAX_IDS_PER_STATEMENT) {
+            let ids = placeholders(some.len());
             let (tenants, after) = (some.len() + 1, some.len() + 2);
             let sql = format!(
                 "SELECT day, CAST(SUM(reads) AS BIGINT) FROM codesearch_usage \
@@ -235,7 +230,8 @@ impl Catalog {
                 query.bind(tenant).bind(today() - i64::from(days)).fetch_all(pool).await
             });
             for (day, count) in rows.map_err(CatalogError::database("reading usage"))? {
-                *reads.entry(time_of(day.saturating_mul(DAY))).or_default() += used(0, count).reads;
+                *reads.entry(time_of(day.saturating_mul(DAY_MILLIS))).or_default() +=
+                    used(0, count).reads;
             }
         }
         Ok(reads)

@@ -8,31 +8,28 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::manifest::ColdFile;
-use super::upload::{Local, SentBefore};
-use super::verify::misses;
-use super::{ColdError, ColdStorage, Depth, Problem, Verified, layout};
+use super::upload::{LocalFile, ResumeState};
+use super::verify::size_mismatch;
+use super::{AuditProblem, ColdError, ColdStorage, Depth, Verification, layout};
 
 /// Name of an archive's manifest, which is written last.
-const ABOUT: &str = "archive.json";
-/// Maximum size of a manifest, in bytes.
-const MAX_ABOUT: u64 = 1 << 20;
-/// Suffix of the keys of bundles.
+const ARCHIVE_MANIFEST: &str = "archive.json";
+const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 pub(crate) const BUNDLE: &str = ".bundle";
 
 /// Manifest of an archive. It is plain JSON, so that other programs can read it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Archived {
+pub(crate) struct ArchiveManifest {
     pub(crate) name: String,
     pub(crate) tenant: String,
     pub(crate) url: String,
-    /// Globs of the branches and tags to index.
     pub(crate) branches: Vec<String>,
     /// Files by their name in the mirror.
     pub(crate) files: BTreeMap<String, ColdFile>,
 }
 
-impl Archived {
+impl ArchiveManifest {
     pub(crate) fn bundle(&self) -> Option<&ColdFile> {
         self.files.values().find(|file| file.key.ends_with(BUNDLE))
     }
@@ -44,18 +41,18 @@ impl ColdStorage {
     pub(crate) async fn upload_archive(
         &self,
         id: Uuid,
-        mut about: Archived,
-        files: Vec<Local>,
+        mut about: ArchiveManifest,
+        files: Vec<LocalFile>,
     ) -> Result<(String, u64), ColdError> {
         // An interrupted upload may have left other bytes in a folder that was used before.
         let folder = format!("{}/{id}/{}", layout::ARCHIVES, Uuid::now_v7().simple());
-        let name = plain(&about.name);
+        let name = sanitize(&about.name);
         for local in files {
             let key = match local.name.ends_with(BUNDLE) {
                 true => format!("{folder}/{name}{BUNDLE}"),
                 false => format!("{folder}/{}", local.name),
             };
-            let file = self.upload_as(key, &local, &SentBefore::default(), &|_| {}).await?;
+            let file = self.upload_as(key, &local, &ResumeState::default(), &|_| {}).await?;
             #[cfg(feature = "failpoints")]
             ::fail::fail_point!("archive-sent");
             // The mirror is deleted next, which leaves this as the only copy.
@@ -68,7 +65,7 @@ impl ColdStorage {
             key: folder.clone(),
             detail: error.to_string(),
         })?;
-        let key = format!("{folder}/{ABOUT}");
+        let key = format!("{folder}/{ARCHIVE_MANIFEST}");
         if !self.calls.create(&key, Bytes::from(text)).await? {
             let detail = "it holds other bytes than were sent".to_owned();
             return Err(ColdError::Damaged { key, detail });
@@ -77,16 +74,15 @@ impl ColdStorage {
         Ok(bundle.unwrap_or_default())
     }
 
-    /// Reads the manifest of the archive with this bundle.
-    pub(crate) async fn read_archive(&self, bundle: &str) -> Result<Archived, ColdError> {
-        self.read_about(format!("{}/{ABOUT}", folder_of(bundle))).await
+    pub(crate) async fn read_archive(&self, bundle: &str) -> Result<ArchiveManifest, ColdError> {
+        self.read_archive_manifest(format!("{}/{ARCHIVE_MANIFEST}", folder_of(bundle))).await
     }
 
-    async fn read_about(&self, key: String) -> Result<Archived, ColdError> {
-        let text = self.calls.read(&key, MAX_ABOUT).await?;
+    async fn read_archive_manifest(&self, key: String) -> Result<ArchiveManifest, ColdError> {
+        let text = self.calls.read(&key, MAX_MANIFEST_BYTES).await?;
         let Some(text) = text else { return Err(ColdError::Missing { key }) };
         let damaged = |detail| ColdError::Damaged { key: key.clone(), detail };
-        let archived: Archived =
+        let archived: ArchiveManifest =
             serde_json::from_slice(&text).map_err(|error| damaged(error.to_string()))?;
         // The names become paths.
         match archived.files.keys().all(|name| layout::is_file_name(name)) {
@@ -95,27 +91,26 @@ impl ColdStorage {
         }
     }
 
-    /// Audits all archives like [`ColdStorage::verify`]. Also returns their number.
     pub(super) async fn verify_archives(
         &self,
         depth: Depth,
         read: &(dyn Fn(u64) + Sync),
-    ) -> Result<(u64, Verified), ColdError> {
+    ) -> Result<(u64, Verification), ColdError> {
         let there: BTreeMap<String, u64> = {
             let all = self.calls.list(layout::ARCHIVES, None).await?;
             all.into_iter().map(|(key, meta)| (key, meta.size)).collect()
         };
-        let (mut count, mut verified) = (0, Verified::default());
-        for key in there.keys().filter(|key| key.ends_with(&format!("/{ABOUT}"))) {
+        let (mut count, mut verified) = (0, Verification::default());
+        for key in there.keys().filter(|key| key.ends_with(&format!("/{ARCHIVE_MANIFEST}"))) {
             count += 1;
             let mut lost = Vec::new();
-            match self.read_about(key.clone()).await {
+            match self.read_archive_manifest(key.clone()).await {
                 Ok(archived) => {
                     verified.manifests += 1;
                     for file in archived.files.values() {
                         verified.files += 1;
                         verified.bytes += file.bytes;
-                        let missing = misses(file, there.get(&file.key).copied());
+                        let missing = size_mismatch(file, there.get(&file.key).copied());
                         lost.extend(match depth {
                             Depth::Contents if missing.is_none() => {
                                 self.verify_content(file, read).await?
@@ -127,9 +122,9 @@ impl ColdStorage {
                 Err(error) if error.is_lost() => lost.push(error),
                 Err(error) => return Err(error),
             }
-            // An archive that was removed after a restore is no problem.
+            // The archive may have been removed meanwhile, after a restore.
             if !lost.is_empty() && self.calls.size(key).await?.is_some() {
-                verified.problems.extend(lost.into_iter().map(|error| Problem {
+                verified.problems.extend(lost.into_iter().map(|error| AuditProblem {
                     key: key.clone(),
                     message: error.to_string(),
                     is_needed: true,
@@ -153,7 +148,7 @@ impl ColdStorage {
 }
 
 /// Replaces characters of a repository's name that some tools do not accept in keys.
-fn plain(name: &str) -> String {
+fn sanitize(name: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "._-/".contains(c);
     let name: String = name.chars().map(|c| if is_plain(c) { c } else { '_' }).collect();
     name.replace("..", "__")
@@ -178,7 +173,7 @@ mod tests {
 
     #[test]
     fn names_stay_in_their_folder() {
-        assert_eq!(plain("acme/to ols+1"), "acme/to_ols_1");
-        assert_eq!(plain("../../x"), "__/__/x");
+        assert_eq!(sanitize("acme/to ols+1"), "acme/to_ols_1");
+        assert_eq!(sanitize("../../x"), "__/__/x");
     }
 }

@@ -4,70 +4,58 @@ use futures_util::StreamExt;
 use serde::Serialize;
 use uuid::Uuid;
 
-use super::{ColdError, ColdStorage, Depth, Garbage, Place, Problem, Verified, layout};
+use super::{
+    AuditProblem, ColdError, ColdStorage, Depth, Garbage, ManifestScope, Verification, layout,
+};
 
-/// Maximum number of listed problems.
 const MAX_PROBLEMS: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AuditProgress {
-    /// Number of audited shards and mirrors.
     pub done: u64,
-    /// Number of all shards and mirrors.
     pub total: u64,
-    /// Number of bytes whose checksum was computed.
     pub read: u64,
-    /// Number of problems so far.
     pub problems: u64,
 }
 
-/// Removable objects of a shard or mirror.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct PlaceGarbage {
-    /// Folder of the shard or mirror.
+pub struct ScopeGarbage {
     pub place: String,
     #[serde(flatten)]
     pub garbage: Garbage,
 }
 
-/// Result of an audit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Audit {
-    /// Cluster that has claimed cold storage.
     pub cluster_id: Uuid,
-    /// Number of shards in cold storage.
     pub shards: u64,
     /// Number of mirrors in cold storage, including those of archived repositories.
     pub mirrors: u64,
-    /// Number of manifests that were read.
     pub manifests: u64,
-    /// Number of files in these manifests.
     pub files: u64,
-    /// Size of these files.
     pub bytes: u64,
     /// Number of all problems, including those that are not listed.
     pub problem_count: u64,
     /// Missing and damaged objects, sorted by key; at most ten thousand.
-    pub problems: Vec<Problem>,
-    /// Removable objects of the shards and mirrors that have any.
-    pub garbage: Vec<PlaceGarbage>,
+    pub problems: Vec<AuditProblem>,
+    pub garbage: Vec<ScopeGarbage>,
 }
 
 impl Audit {
-    fn add(&mut self, place: impl std::fmt::Display, verified: Verified) {
+    fn add(&mut self, place: impl std::fmt::Display, verified: Verification) {
         self.manifests += verified.manifests;
         self.files += verified.files;
         self.bytes += verified.bytes;
         verified.problems.into_iter().for_each(|problem| self.add_problem(problem));
         if verified.garbage != Garbage::default() {
             let (place, garbage) = (place.to_string(), verified.garbage);
-            self.garbage.push(PlaceGarbage { place, garbage });
+            self.garbage.push(ScopeGarbage { place, garbage });
         }
     }
 
-    fn add_problem(&mut self, problem: Problem) {
+    fn add_problem(&mut self, problem: AuditProblem) {
         self.problem_count += 1;
         if self.problems.len() < MAX_PROBLEMS {
             self.problems.push(problem);
@@ -81,7 +69,7 @@ impl ColdStorage {
     pub async fn audit(
         &self,
         depth: Depth,
-        told: &(dyn Fn(AuditProgress) + Sync),
+        report: &(dyn Fn(AuditProgress) + Sync),
     ) -> Result<Option<Audit>, ColdError> {
         let Some(claim) = self.read_claim().await? else { return Ok(None) };
         let (shards, mirrors) = (self.shards().await?, self.mirrors().await?);
@@ -92,7 +80,7 @@ impl ColdStorage {
             ..Audit::default()
         };
         for shard in shards.iter().filter(|shard| **shard >= claim.shards) {
-            audit.add_problem(Problem {
+            audit.add_problem(AuditProblem {
                 key: format!("{}/{shard:04}", layout::SHARDS),
                 message: format!(
                     "the cluster has {} shards, and this is none of them",
@@ -101,20 +89,22 @@ impl ColdStorage {
                 is_needed: false,
             });
         }
-        let places =
-            shards.into_iter().map(Place::Shard).chain(mirrors.into_iter().map(Place::Mirror));
-        let places: Vec<Place> = places.collect();
-        let progress = std::sync::Mutex::new(AuditProgress {
+        let places = shards
+            .into_iter()
+            .map(ManifestScope::Shard)
+            .chain(mirrors.into_iter().map(ManifestScope::Mirror));
+        let places: Vec<ManifestScope> = places.collect();
+        let progress = parking_lot::Mutex::new(AuditProgress {
             total: places.len() as u64,
             ..AuditProgress::default()
         });
-        let tell = |change: &dyn Fn(&mut AuditProgress)| {
-            let mut now = progress.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let update = |change: &dyn Fn(&mut AuditProgress)| {
+            let mut now = progress.lock();
             change(&mut now);
-            told(*now);
+            report(*now);
         };
-        let read = |bytes| tell(&|now| now.read += bytes);
-        tell(&|_| {});
+        let read = |bytes| update(&|now| now.read += bytes);
+        update(&|_| {});
         let looking = places.into_iter().map(|place| {
             let read = &read;
             async move { (place, self.verify(place, depth, read).await) }
@@ -125,7 +115,7 @@ impl ColdStorage {
         while let Some((place, verified)) = looked.next().await {
             audit.add(place, verified?);
             let problems = audit.problem_count;
-            tell(&|now| (now.done, now.problems) = (now.done + 1, problems));
+            update(&|now| (now.done, now.problems) = (now.done + 1, problems));
         }
         let (archives, verified) = self.verify_archives(depth, &read).await?;
         audit.mirrors += archives;

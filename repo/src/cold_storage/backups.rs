@@ -7,7 +7,6 @@ use super::layout::BACKUPS;
 use super::{ColdError, ColdStorage};
 
 const KINDS: [&str; 2] = ["bucket", "database"];
-/// Name of the object that a restore drill writes.
 const DRILL: &str = "drill";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 //! Limits the bytes that are transferred per second.
 
 use std::num::NonZeroU64;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 #[derive(Debug)]
@@ -28,7 +28,7 @@ impl Bandwidth {
 
     fn reserve(&self, bytes: u64, now: Instant) -> Duration {
         let Some(rate) = self.rate else { return Duration::ZERO };
-        let mut free_at = self.free_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut free_at = self.free_at.lock();
         let start = free_at.map_or(now, |at| at.max(now));
         let nanos = u128::from(bytes) * 1_000_000_000 / u128::from(rate.get());
         *free_at = Some(start + Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX)));
@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rate_holds_over_time_and_no_rate_never_waits() {
+    fn only_a_limited_rate_causes_waits() {
         let now = Instant::now();
         let limited = Bandwidth::new(NonZeroU64::new(1_000));
         assert_eq!(limited.reserve(500, now), Duration::ZERO);

@@ -20,18 +20,14 @@ use super::counters::{ColdAction, ColdOutcome, Counters};
 use super::{ColdError, ColdLimits};
 use crate::spans;
 
-/// Maximum delay between two attempts.
-const LONGEST_WAIT: Duration = Duration::from_secs(10);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(10);
 /// Maximum length of the store's reason, in characters. Some stores answer with a whole page.
-const MAX_REASON: usize = 400;
+const MAX_REASON_CHARS: usize = 400;
 
 pub(crate) struct Store {
-    /// Location, for messages to users.
     pub(crate) shown: String,
     pub(crate) objects: Arc<dyn ObjectStore>,
-    /// The same store, if it can continue interrupted uploads.
     pub(crate) multipart: Option<Arc<dyn MultipartStore>>,
-    /// Folder of a local store.
     pub(crate) folder: Option<PathBuf>,
 }
 
@@ -43,16 +39,13 @@ impl std::fmt::Debug for Multipart {
     }
 }
 
-/// Object store with limits for its use.
 #[derive(Debug)]
 pub(crate) struct Calls {
     pub(crate) store: Arc<dyn ObjectStore>,
     /// The same store, if it can continue interrupted uploads.
     multipart: Option<Multipart>,
     pub(super) folder: Option<PathBuf>,
-    /// Location, for messages to users.
     pub(super) shown: String,
-    /// Prefix of every key.
     base: String,
     /// Whether other nodes write here too. In this case, support for conditional writes is checked
     /// before the first write.
@@ -66,17 +59,16 @@ pub(crate) struct Calls {
     download: Bandwidth,
 }
 
-/// Reason for a failed call.
 pub(crate) enum Fault {
     Missing,
     Exists,
     Denied(String),
     /// A later attempt may succeed.
-    Passing(String),
+    Transient(String),
 }
 
-/// Fetched bytes. They count as a concurrent call until they are dropped.
-pub(crate) struct Part {
+/// Holds a slot of the concurrency limit until it is dropped.
+pub(crate) struct FetchedPart {
     pub(crate) bytes: Bytes,
     _slot: Option<OwnedSemaphorePermit>,
 }
@@ -125,7 +117,7 @@ impl Calls {
         self.slots.clone().acquire_owned().await.ok()
     }
 
-    /// Repeats a call until it succeeds, fails permanently, or has used all attempts.
+    /// Retries a call until it succeeds, fails permanently, or has used all attempts.
     pub(crate) async fn attempts<T, F>(
         &self,
         action: ColdAction,
@@ -153,26 +145,26 @@ impl Calls {
                 }
                 Ok(Err(error)) => fault(&error),
                 Err(_) => {
-                    Fault::Passing(format!("no answer within {:?}", self.limits.call_timeout))
+                    Fault::Transient(format!("no answer within {:?}", self.limits.call_timeout))
                 }
             };
-            if let Fault::Denied(reason) | Fault::Passing(reason) = &fault {
+            if let Fault::Denied(reason) | Fault::Transient(reason) = &fault {
                 spans::failed(&span, reason);
             }
             let reason = match fault {
-                Fault::Passing(reason) if reason.contains("NoSuchBucket") => {
+                Fault::Transient(reason) if reason.contains("NoSuchBucket") => {
                     self.counters.failed(action, ColdOutcome::Failed, &reason);
                     return Err(no_bucket());
                 }
-                Fault::Passing(reason) => reason,
+                Fault::Transient(reason) => reason,
                 Fault::Denied(reason) => {
                     self.counters.failed(action, ColdOutcome::Denied, &reason);
                     let (action, key) = (action.verb(), key.to_owned());
                     return Err(ColdError::Denied { action, key, reason });
                 }
-                told => {
+                report => {
                     self.counters.answered(action);
-                    return Ok(Err(told));
+                    return Ok(Err(report));
                 }
             };
             if attempt >= self.limits.attempts.max(1) {
@@ -183,7 +175,7 @@ impl Calls {
             self.counters.count(action, ColdOutcome::Retried);
             tracing::debug!(?action, key, attempt, reason, "cold storage is asked again");
             tokio::time::sleep(wait).await;
-            wait = (wait * 2).min(LONGEST_WAIT);
+            wait = (wait * 2).min(MAX_RETRY_DELAY);
             attempt += 1;
         }
     }
@@ -213,7 +205,7 @@ impl Calls {
                 detail: format!("it has {size} bytes, more than the limit of {limit}"),
             }),
             Err(Fault::Missing) => Ok(None),
-            Err(other) => Err(odd(ColdAction::Read, key, &other)),
+            Err(other) => Err(unexpected_answer(ColdAction::Read, key, &other)),
         }
     }
 
@@ -223,7 +215,7 @@ impl Calls {
         self: &Arc<Self>,
         key: &str,
         range: Range<u64>,
-    ) -> Result<Part, ColdError> {
+    ) -> Result<FetchedPart, ColdError> {
         let slot = self.slot().await;
         let (calls, name) = (Arc::clone(self), key.to_owned());
         let fetching = tokio::spawn(async move { calls.part_in(slot, &name, range).await });
@@ -240,7 +232,7 @@ impl Calls {
         slot: Option<OwnedSemaphorePermit>,
         key: &str,
         range: Range<u64>,
-    ) -> Result<Part, ColdError> {
+    ) -> Result<FetchedPart, ColdError> {
         let path = self.path(key)?;
         self.download.take(range.end - range.start).await;
         let found = self
@@ -249,21 +241,20 @@ impl Calls {
         match found {
             Ok(bytes) => {
                 self.counters.fetched(bytes.len() as u64);
-                Ok(Part { bytes, _slot: slot })
+                Ok(FetchedPart { bytes, _slot: slot })
             }
             Err(Fault::Missing) => Err(ColdError::Missing { key: key.to_owned() }),
-            Err(other) => Err(odd(ColdAction::Read, key, &other)),
+            Err(other) => Err(unexpected_answer(ColdAction::Read, key, &other)),
         }
     }
 
-    /// Returns the size of an object; `None` if it is missing.
     pub(crate) async fn size(&self, key: &str) -> Result<Option<u64>, ColdError> {
         let path = self.path(key)?;
         let _slot = self.slot().await;
         match self.attempts(ColdAction::Head, key, || self.store.head(&path)).await? {
             Ok(meta) => Ok(Some(meta.size)),
             Err(Fault::Missing) => Ok(None),
-            Err(other) => Err(odd(ColdAction::Head, key, &other)),
+            Err(other) => Err(unexpected_answer(ColdAction::Head, key, &other)),
         }
     }
 
@@ -299,7 +290,7 @@ impl Calls {
             Err(Fault::Exists) => Ok(false),
             // For a new object, only the bucket can be missing.
             Err(Fault::Missing) => Err(no_bucket()),
-            Err(other) => Err(odd(ColdAction::Write, key, &other)),
+            Err(other) => Err(unexpected_answer(ColdAction::Write, key, &other)),
         }
     }
 
@@ -326,7 +317,7 @@ impl Calls {
             Ok(listed) => listed,
             // Nothing was written to the folder yet.
             Err(Fault::Missing) => Vec::new(),
-            Err(other) => return Err(odd(ColdAction::List, folder, &other)),
+            Err(other) => return Err(unexpected_answer(ColdAction::List, folder, &other)),
         };
         let mut found: Vec<(String, ObjectMeta)> = listed
             .into_iter()
@@ -344,7 +335,6 @@ impl Calls {
         Ok(found)
     }
 
-    /// Lists the names of the folders in a folder.
     pub(crate) async fn folders(&self, folder: &str) -> Result<Vec<String>, ColdError> {
         let path = self.path(folder)?;
         let _slot = self.slot().await;
@@ -356,7 +346,7 @@ impl Calls {
                 .filter_map(|path| path.filename().map(str::to_owned))
                 .collect()),
             Err(Fault::Missing) => Ok(Vec::new()),
-            Err(other) => Err(odd(ColdAction::List, folder, &other)),
+            Err(other) => Err(unexpected_answer(ColdAction::List, folder, &other)),
         }
     }
 
@@ -374,7 +364,7 @@ impl Calls {
         let _slot = self.slot().await;
         match self.attempts(ColdAction::Remove, key, || self.store.delete(&path)).await? {
             Ok(()) | Err(Fault::Missing) => Ok(()),
-            Err(other) => Err(odd(ColdAction::Remove, key, &other)),
+            Err(other) => Err(unexpected_answer(ColdAction::Remove, key, &other)),
         }
     }
 }
@@ -403,7 +393,6 @@ fn remove_staged(folder: &std::path::Path, grace: Duration) {
     }
 }
 
-/// Task that is aborted on drop.
 struct AbortOnDrop<T>(JoinHandle<T>);
 
 impl<T> Drop for AbortOnDrop<T> {
@@ -420,7 +409,6 @@ pub(crate) fn part_bytes(size: u64, wanted: u64) -> u64 {
     wanted.max(size.div_ceil(MAX_PARTS))
 }
 
-/// Splits a file into parts.
 pub(crate) fn ranges(size: u64, part: u64) -> impl Iterator<Item = Range<u64>> {
     let part = part.max(1);
     (0..size.div_ceil(part)).map(move |number| number * part..(number * part + part).min(size))
@@ -433,7 +421,7 @@ fn fault(error: &object_store::Error) -> Fault {
         Error::AlreadyExists { .. } | Error::Precondition { .. }
             if CONFLICTS.iter().any(|code| error.to_string().contains(code)) =>
         {
-            Fault::Passing(reason(error))
+            Fault::Transient(reason(error))
         }
         Error::AlreadyExists { .. } | Error::Precondition { .. } => Fault::Exists,
         Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => {
@@ -446,7 +434,7 @@ fn fault(error: &object_store::Error) -> Fault {
             } else if REFUSALS.iter().any(|code| text.contains(code)) {
                 Fault::Denied(reason(error))
             } else {
-                Fault::Passing(reason(error))
+                Fault::Transient(reason(error))
             }
         }
     }
@@ -478,12 +466,11 @@ fn no_bucket() -> ColdError {
     ColdError::Config { reason: "the bucket does not exist; make it, or name another".to_owned() }
 }
 
-/// Returns the error for an answer that does not fit the call.
-pub(crate) fn odd(action: ColdAction, key: &str, fault: &Fault) -> ColdError {
+pub(crate) fn unexpected_answer(action: ColdAction, key: &str, fault: &Fault) -> ColdError {
     let reason = match fault {
         Fault::Missing => "it is not there",
         Fault::Exists => "it is there already",
-        Fault::Denied(reason) | Fault::Passing(reason) => reason,
+        Fault::Denied(reason) | Fault::Transient(reason) => reason,
     };
     let (action, key) = (action.verb(), key.to_owned());
     ColdError::Unavailable { action, key, reason: reason.to_owned() }
@@ -501,7 +488,7 @@ pub(crate) fn reason(error: &object_store::Error) -> String {
         text = format!("{code}: {}", tag("Message").unwrap_or_default());
     }
     let mut words: String = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    if let Some((at, _)) = words.char_indices().nth(MAX_REASON) {
+    if let Some((at, _)) = words.char_indices().nth(MAX_REASON_CHARS) {
         words.truncate(at);
         words.push('…');
     }
@@ -521,12 +508,12 @@ mod tests {
     }
 
     #[test]
-    fn a_write_that_met_another_one_is_tried_again() {
+    fn a_conflicting_write_is_retried() {
         let refused = |code: &str| object_store::Error::AlreadyExists {
             path: "a".to_owned(),
             source: format!("409 Conflict: <Error><Code>{code}</Code></Error>").into(),
         };
-        assert!(matches!(fault(&refused("ConditionalRequestConflict")), Fault::Passing(_)));
+        assert!(matches!(fault(&refused("ConditionalRequestConflict")), Fault::Transient(_)));
         assert!(matches!(fault(&refused("PreconditionFailed")), Fault::Exists));
     }
 

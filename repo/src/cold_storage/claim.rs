@@ -8,7 +8,6 @@ use uuid::Uuid;
 use super::layout::CLAIM;
 use super::{ColdError, ColdStorage};
 
-/// Cluster that a cold storage belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterClaim {
     pub cluster: Uuid,
@@ -16,7 +15,6 @@ pub struct ClusterClaim {
     pub shards: u32,
     /// Raft id of the disk that founded the cluster.
     pub founder: u64,
-    /// Name of the node that founded the cluster.
     pub founder_name: String,
     #[serde(with = "time::serde::rfc3339")]
     pub made_at: OffsetDateTime,
@@ -35,7 +33,6 @@ impl ColdStorage {
         self.document(CLAIM).await?.map(checked).transpose()
     }
 
-    /// Fails if another cluster has claimed this cold storage.
     pub async fn check_claim(&self, ours: Uuid) -> Result<(), ColdError> {
         match self.read_claim().await? {
             Some(claim) if claim.cluster != ours => {

@@ -5,6 +5,8 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::defaults;
+
 /// Location of cold storage. `Debug` shows no secret.
 #[derive(Clone, PartialEq, Eq)]
 pub enum ColdStorageConfig {
@@ -17,7 +19,6 @@ pub enum ColdStorageConfig {
     /// Bucket of Amazon S3, or of a server with the same protocol that supports `If-None-Match`.
     S3 {
         bucket: String,
-        /// Prefix of every key; may be empty.
         prefix: String,
         /// URL of the server; `None` for Amazon's.
         endpoint: Option<String>,
@@ -30,16 +31,13 @@ pub enum ColdStorageConfig {
     },
     Gcs {
         bucket: String,
-        /// Prefix of every key; may be empty.
         prefix: String,
         /// Key file of a service account; `None` uses the account of the environment or the machine.
         service_account: Option<PathBuf>,
     },
-    /// Container of Azure Blob Storage.
     Azure {
         account: String,
         container: String,
-        /// Prefix of every key; may be empty.
         prefix: String,
         /// URL of the account's blob service; `None` for Azure's public cloud.
         endpoint: Option<String>,
@@ -60,7 +58,6 @@ impl fmt::Debug for ColdStorageConfig {
     }
 }
 
-/// Describes the location for users, without secrets.
 impl fmt::Display for ColdStorageConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (bucket, prefix, place) = match self {
@@ -82,7 +79,6 @@ impl fmt::Display for ColdStorageConfig {
     }
 }
 
-/// Limits for the use of cold storage.
 #[derive(Clone, Debug)]
 pub struct ColdLimits {
     /// Time limit of a call, which transfers at most one part of a file.
@@ -96,20 +92,18 @@ pub struct ColdLimits {
     pub calls: usize,
     /// Size of the parts in which files are transferred. S3 requires at least 5 MiB.
     pub part_bytes: u64,
-    /// Files of a shard that are transferred at the same time.
     pub files: usize,
     /// Maximum upload rate in bytes per second; `None` for no limit.
     pub upload_rate: Option<NonZeroU64>,
     /// Maximum download rate in bytes per second; `None` for no limit.
     pub download_rate: Option<NonZeroU64>,
-    /// Maximum size of a manifest.
     pub manifest_bytes: u64,
 }
 
 impl Default for ColdLimits {
     fn default() -> Self {
         Self {
-            call_timeout: Duration::from_secs(30),
+            call_timeout: Duration::from_secs(defaults::COLD_CALL_TIMEOUT_SECONDS),
             attempts: 4,
             first_wait: Duration::from_millis(200),
             calls: 16,

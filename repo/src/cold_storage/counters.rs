@@ -1,17 +1,15 @@
 //! Metrics of cold storage: calls, their outcomes, and transferred bytes.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// Kind of call to cold storage.
+use parking_lot::{Mutex, MutexGuard};
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ColdAction {
-    /// Reads an object or a part of one.
     Read,
     /// Checks whether an object exists, and its size.
     Head,
-    /// Writes an object or a part of one.
     Write,
     List,
     Remove,
@@ -23,9 +21,7 @@ pub enum ColdOutcome {
     Answered,
     /// An attempt failed, and another one followed.
     Retried,
-    /// All attempts failed.
     Failed,
-    /// The store refused the call.
     Denied,
 }
 
@@ -70,31 +66,24 @@ impl ColdOutcome {
 /// Totals since cold storage was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ColdCounts {
-    /// Number of calls for each pair of action and outcome.
     pub calls: Vec<(ColdAction, ColdOutcome, u64)>,
-    /// Uploaded bytes.
     pub sent: u64,
-    /// Downloaded bytes.
     pub fetched: u64,
 }
 
-/// Ongoing failure of cold storage.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ColdTrouble {
-    /// Action that fails.
+pub struct ColdFailure {
     pub action: ColdAction,
     /// Time since the first failure.
     pub lasts: Duration,
-    /// Last reason, for users.
     pub reason: String,
 }
 
-/// Time after which a failure no longer counts as ongoing. Everything that waits for cold storage
-/// has tried again by then.
-const PRESENT: Duration = Duration::from_secs(150);
+/// Every caller retries within this time, so an older failure is over.
+const ONGOING_FOR: Duration = Duration::from_secs(150);
 
 #[derive(Clone, Debug)]
-struct Failing {
+struct FailureSpan {
     since: Instant,
     last: Instant,
     reason: String,
@@ -102,7 +91,7 @@ struct Failing {
 
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
-    failing: [Mutex<Option<Failing>>; ColdAction::ALL.len()],
+    failing: [Mutex<Option<FailureSpan>>; ColdAction::ALL.len()],
     calls: [[AtomicU64; ColdOutcome::ALL.len()]; ColdAction::ALL.len()],
     sent: AtomicU64,
     fetched: AtomicU64,
@@ -113,31 +102,28 @@ impl Counters {
         self.calls[action as usize][outcome as usize].fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Counts a call that is given up.
     pub(crate) fn failed(&self, action: ColdAction, outcome: ColdOutcome, reason: &str) {
         self.count(action, outcome);
         let mut failing = self.failing_at(action);
         let last = Instant::now();
         let since = failing.as_ref().map_or(last, |before| before.since);
-        *failing = Some(Failing { since, last, reason: reason.to_owned() });
+        *failing = Some(FailureSpan { since, last, reason: reason.to_owned() });
     }
 
-    /// Counts a call that was answered.
     pub(crate) fn answered(&self, action: ColdAction) {
         self.count(action, ColdOutcome::Answered);
         *self.failing_at(action) = None;
     }
 
-    fn failing_at(&self, action: ColdAction) -> MutexGuard<'_, Option<Failing>> {
-        self.failing[action as usize].lock().unwrap_or_else(PoisonError::into_inner)
+    fn failing_at(&self, action: ColdAction) -> MutexGuard<'_, Option<FailureSpan>> {
+        self.failing[action as usize].lock()
     }
 
-    /// Returns the action that has failed for the longest time without an answer since.
-    pub(crate) fn trouble(&self) -> Option<ColdTrouble> {
+    pub(crate) fn ongoing_failure(&self) -> Option<ColdFailure> {
         let troubles = ColdAction::ALL.into_iter().filter_map(|action| {
-            let Failing { since, last, reason } = self.failing_at(action).clone()?;
-            let is_present = last.elapsed() < PRESENT;
-            is_present.then(|| ColdTrouble { action, lasts: since.elapsed(), reason })
+            let FailureSpan { since, last, reason } = self.failing_at(action).clone()?;
+            let is_present = last.elapsed() < ONGOING_FOR;
+            is_present.then(|| ColdFailure { action, lasts: since.elapsed(), reason })
         });
         troubles.max_by_key(|trouble| trouble.lasts)
     }
@@ -168,17 +154,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_fails_is_told_until_it_is_answered() {
+    fn a_failure_is_reported_until_a_call_is_answered() {
         let counters = Counters::default();
-        assert_eq!(counters.trouble(), None);
+        assert_eq!(counters.ongoing_failure(), None);
         counters.failed(ColdAction::Write, ColdOutcome::Denied, "no right to write");
         counters.answered(ColdAction::Read);
         counters.failed(ColdAction::Write, ColdOutcome::Failed, "no answer");
-        let trouble = counters.trouble();
-        let told = trouble.map(|trouble| (trouble.action, trouble.reason));
-        assert_eq!(told, Some((ColdAction::Write, "no answer".to_owned())));
+        let trouble = counters.ongoing_failure();
+        let report = trouble.map(|trouble| (trouble.action, trouble.reason));
+        assert_eq!(report, Some((ColdAction::Write, "no answer".to_owned())));
         counters.answered(ColdAction::Write);
-        assert_eq!(counters.trouble(), None);
+        assert_eq!(counters.ongoing_failure(), None);
     }
 
     #[test]

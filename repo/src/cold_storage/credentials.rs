@@ -12,7 +12,7 @@ use super::{ColdError, ColdStorage};
 
 /// Time for which older documents are kept. A slow node may still try to write under one of their
 /// numbers, and must find it taken.
-const KEPT: Duration = Duration::from_secs(3600);
+const RETENTION: Duration = Duration::from_secs(3600);
 /// Number of attempts to read the newest document, which may be removed meanwhile.
 const ATTEMPTS: usize = 4;
 
@@ -50,7 +50,7 @@ impl ColdCredentials {
             listed.iter().find(|(other, _)| *other == key).map(|(_, meta)| meta.last_modified);
         for (other, meta) in &listed {
             let age = written.and_then(|written| (written - meta.last_modified).to_std().ok());
-            if *other < key && age.is_some_and(|age| age > KEPT) {
+            if *other < key && age.is_some_and(|age| age > RETENTION) {
                 self.0.calls.delete(other).await?;
             }
         }

@@ -8,11 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::{ColdError, ColdStorage};
 
 const FORMAT: u32 = 1;
-/// Maximum size of a document, in bytes.
 pub(super) const MAX_BYTES: u64 = 64 << 10;
 
 #[derive(Serialize, Deserialize)]
-struct Written<T> {
+struct Versioned<T> {
     format: u32,
     #[serde(flatten)]
     document: T,
@@ -25,7 +24,7 @@ impl ColdStorage {
         key: &str,
         mine: &T,
     ) -> Result<T, ColdError> {
-        let written = Written { format: FORMAT, document: mine };
+        let written = Versioned { format: FORMAT, document: mine };
         let mut bytes = serde_json::to_vec_pretty(&written).map_err(|e| damaged(key, &e))?;
         bytes.push(b'\n');
         self.calls.create(key, Bytes::from(bytes)).await?;
@@ -34,7 +33,6 @@ impl ColdStorage {
         there.ok_or_else(|| ColdError::Missing { key: key.to_owned() })
     }
 
-    /// Reads a document; returns `None` if it is missing.
     pub(crate) async fn document<T: DeserializeOwned>(
         &self,
         key: &str,
@@ -49,7 +47,7 @@ impl ColdStorage {
             let key = key.to_owned();
             return Err(ColdError::Format { key, found: format, known: FORMAT });
         }
-        let written: Written<T> = serde_json::from_slice(&bytes).map_err(|e| damaged(key, &e))?;
+        let written: Versioned<T> = serde_json::from_slice(&bytes).map_err(|e| damaged(key, &e))?;
         Ok(Some(written.document))
     }
 }

@@ -4,12 +4,11 @@ use std::path::PathBuf;
 
 use uuid::Uuid;
 
-use super::{Place, Position};
+use super::{ManifestScope, Position};
 
 /// Messages contain keys of objects, but never credentials.
 #[derive(Debug, thiserror::Error)]
 pub enum ColdError {
-    /// The settings are invalid.
     #[error("cold storage cannot be opened: {reason}")]
     Config {
         /// Problem and remedy.
@@ -17,35 +16,19 @@ pub enum ColdError {
     },
     /// The store did not answer in time, or with an error that may be temporary.
     #[error("cold storage failed {action} {key} ({reason}); it is tried again later")]
-    Unavailable {
-        /// Failed action, such as `reading`.
-        action: &'static str,
-        /// Key of the object, or listed folder.
-        key: String,
-        /// Reason for the last failure.
-        reason: String,
-    },
+    Unavailable { action: &'static str, key: String, reason: String },
     #[error(
         "cold storage refuses {action} {key} ({reason}); check the credentials and their rights"
     )]
     Denied { action: &'static str, key: String, reason: String },
-    /// An object that a manifest names is missing.
     #[error("cold storage has no {key}, which a manifest names")]
     Missing { key: String },
-    /// An object has other content than when it was written.
     #[error("{key} in cold storage is damaged: {detail}")]
     Damaged { key: String, detail: String },
-    /// The object was written by a newer version.
     #[error(
         "{key} in cold storage has format {found}, this version reads up to {known}; run the newer version"
     )]
-    Format {
-        key: String,
-        /// Format number of the object.
-        found: u32,
-        /// Newest supported format.
-        known: u32,
-    },
+    Format { key: String, found: u32, known: u32 },
     #[error(
         "cold storage belongs to cluster {theirs}, and this node to {ours}: give each cluster a bucket or a \
          prefix of its own"
@@ -56,29 +39,12 @@ pub enum ColdError {
         "shard {shard} is no longer written under epoch {epoch}: {by} is there, by another writer; \
          its owner follows the shard map"
     )]
-    Fenced {
-        shard: u32,
-        /// Epoch of the refused write.
-        epoch: u64,
-        /// Position of the newer manifest.
-        by: Position,
-    },
+    Fenced { shard: u32, epoch: u64, by: Position },
     /// A later owner has already uploaded the mirror.
     #[error("{place} was uploaded by a later owner ({by}) than the one under epoch {epoch}")]
-    Outdated {
-        place: Place,
-        /// Epoch of the refused upload.
-        epoch: u64,
-        /// Position of the newer manifest.
-        by: Position,
-    },
+    Outdated { place: ManifestScope, epoch: u64, by: Position },
     #[error("{action} {path}: {source}")]
-    Io {
-        /// Failed action, such as `cannot write`.
-        action: &'static str,
-        path: PathBuf,
-        source: std::io::Error,
-    },
+    Io { action: &'static str, path: PathBuf, source: std::io::Error },
 }
 
 impl ColdError {
@@ -90,7 +56,6 @@ impl ColdError {
         move |source| Self::Io { action, path, source }
     }
 
-    /// Returns a stable identifier for programs.
     pub fn code(&self) -> &'static str {
         match self {
             Self::Config { .. } => "cold-storage-config",
@@ -106,7 +71,6 @@ impl ColdError {
         }
     }
 
-    /// Whether another writer has taken over the shard.
     pub fn is_fenced(&self) -> bool {
         matches!(self, Self::Fenced { .. })
     }
@@ -116,7 +80,6 @@ impl ColdError {
         matches!(self, Self::Missing { .. } | Self::Damaged { .. })
     }
 
-    /// Whether the local disk is full.
     pub fn is_disk_full(&self) -> bool {
         matches!(self, Self::Io { source, .. } if crate::error::is_disk_full(source))
     }

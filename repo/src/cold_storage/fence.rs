@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use uuid::Uuid;
 
-use super::layout::{self, Place, Position};
+use super::layout::{self, ManifestScope, Position};
 use super::{ColdError, ColdManifest, ColdStorage};
 
 /// Number of attempts to take over a shard while other writers interfere.
-const TRIES: u32 = 5;
+const MAX_ATTEMPTS: u32 = 5;
 /// Maximum number of manifests that [`ColdStorage::following`] reads in one call.
 const MANIFESTS_AT_ONCE: usize = 64;
 
@@ -17,10 +17,8 @@ const MANIFESTS_AT_ONCE: usize = 64;
 #[derive(Clone, Debug)]
 pub struct ShardFence {
     pub shard: u32,
-    /// Epoch of the owner.
     pub epoch: u64,
     pub(crate) writer: Uuid,
-    /// Position of the last manifest of this writer.
     pub(crate) position: Position,
     /// Content of the shard in cold storage; `None` if nothing was uploaded yet.
     pub content: Option<ColdManifest>,
@@ -50,7 +48,7 @@ impl ColdStorage {
     pub async fn fence(&self, shard: u32, epoch: u64) -> Result<ShardFence, ColdError> {
         let writer = Uuid::new_v4();
         let mut fenced = None;
-        for _ in 0..TRIES {
+        for _ in 0..MAX_ATTEMPTS {
             match self.try_fence(shard, epoch, writer).await {
                 Err(error @ ColdError::Fenced { by, .. }) if by.epoch <= epoch => {
                     fenced = Some(error);
@@ -103,7 +101,6 @@ impl ColdStorage {
         Ok(fence)
     }
 
-    /// Fails with [`ColdError::Fenced`] if another writer has taken over the shard.
     pub async fn check_fence(&self, fence: &ShardFence) -> Result<(), ColdError> {
         #[cfg(feature = "mistakes")]
         if super::mistakes::former_owners_upload() {
@@ -116,13 +113,11 @@ impl ColdStorage {
         }
     }
 
-    /// Returns the newest content of a shard; `None` if nothing was uploaded yet.
     pub async fn newest(&self, shard: u32) -> Result<Option<ColdManifest>, ColdError> {
         let positions = self.positions(shard.into(), None).await?;
         self.newest_of(shard.into(), &positions).await
     }
 
-    /// Returns the newest content below a position.
     pub async fn newest_below(
         &self,
         shard: u32,
@@ -143,9 +138,8 @@ impl ColdStorage {
         Ok((positions.last().copied(), self.newest_of(shard.into(), &positions).await?))
     }
 
-    /// Reads what the writer of the manifest at `after` has written since. Returns the last
-    /// position and the newest content among these manifests. This lists nothing, and does not find
-    /// manifests of another owner.
+    /// Reads the manifests that directly follow `after`, without a listing, so it misses those of
+    /// another owner. Returns the last position and the newest content among them.
     pub async fn following(
         &self,
         shard: u32,
@@ -171,7 +165,7 @@ impl ColdStorage {
     /// Skips manifests that are damaged or missing, as older content is better than none.
     pub(crate) async fn newest_of(
         &self,
-        place: Place,
+        place: ManifestScope,
         positions: &[Position],
     ) -> Result<Option<ColdManifest>, ColdError> {
         for at in positions.iter().rev() {
@@ -189,7 +183,7 @@ impl ColdStorage {
 
     pub(crate) async fn read_manifest(
         &self,
-        place: Place,
+        place: ManifestScope,
         at: Position,
     ) -> Result<ColdManifest, ColdError> {
         let key = layout::manifest(place, at);
@@ -212,16 +206,14 @@ impl ColdStorage {
         }
     }
 
-    /// Writes a manifest. Returns whether its position was free.
     pub(crate) async fn create_manifest(&self, manifest: &ColdManifest) -> Result<bool, ColdError> {
         let bytes = Bytes::from(manifest.encode()?);
         self.calls.create(&layout::manifest(manifest.place, manifest.position), bytes).await
     }
 
-    /// Lists the positions of manifests above a position, in order.
     pub(crate) async fn positions(
         &self,
-        place: Place,
+        place: ManifestScope,
         above: Option<Position>,
     ) -> Result<Vec<Position>, ColdError> {
         let after = above.map(|at| layout::manifest(place, at));

@@ -6,15 +6,13 @@ use std::time::{Duration, SystemTime};
 
 use object_store::ObjectMeta;
 
-use super::layout::{self, Place, Position};
+use super::layout::{self, ManifestScope, Position};
 use super::{ColdError, ColdManifest, ColdStorage, ShardFence};
 
-/// Removed objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Collected {
+pub struct CollectedGarbage {
     pub manifests: u64,
     pub files: u64,
-    /// Size of the removed files.
     pub bytes: u64,
 }
 
@@ -31,21 +29,20 @@ impl ColdStorage {
         &self,
         fence: &ShardFence,
         grace: Duration,
-    ) -> Result<Collected, ColdError> {
+    ) -> Result<CollectedGarbage, ColdError> {
         self.check_fence(fence).await?;
         // Without content, nothing can have been replaced.
         match &fence.content {
             Some(content) => self.collect(content, fence.epoch, grace).await,
-            None => Ok(Collected::default()),
+            None => Ok(CollectedGarbage::default()),
         }
     }
 
-    /// Like [`Self::collect_garbage`], for a mirror whose newest state was just uploaded.
     pub(crate) async fn collect_mirror_garbage(
         &self,
         newest: &ColdManifest,
         grace: Duration,
-    ) -> Result<Collected, ColdError> {
+    ) -> Result<CollectedGarbage, ColdError> {
         self.collect(newest, newest.position.epoch, grace).await
     }
 
@@ -54,8 +51,8 @@ impl ColdStorage {
         newest: &ColdManifest,
         epoch: u64,
         grace: Duration,
-    ) -> Result<Collected, ColdError> {
-        let mut collected = Collected::default();
+    ) -> Result<CollectedGarbage, ColdError> {
+        let mut collected = CollectedGarbage::default();
         let place = newest.place;
         // Files must be listed before the manifests that may name them are read.
         let files = self.calls.list(&layout::files(place), None).await?;
@@ -85,8 +82,11 @@ impl ColdStorage {
         Ok(collected)
     }
 
-    /// Returns the keys of the files in these manifests.
-    async fn named(&self, place: Place, kept: &[Position]) -> Result<BTreeSet<String>, ColdError> {
+    async fn named(
+        &self,
+        place: ManifestScope,
+        kept: &[Position],
+    ) -> Result<BTreeSet<String>, ColdError> {
         let mut named = BTreeSet::new();
         for at in kept {
             match self.read_manifest(place, *at).await {

@@ -2,21 +2,20 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use object_store::aws::AwsCredential;
 use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder, GoogleConfigKey};
 use object_store::{CredentialProvider, Error, Result, StaticCredentialProvider};
+use parking_lot::Mutex;
 
 type Provider<C> = Arc<dyn CredentialProvider<Credential = C>>;
 type Read<C> = Box<dyn Fn(&str) -> Result<Provider<C>> + Send + Sync>;
 
-/// Credentials from the current content of a file.
 pub(super) struct KeyFile<C> {
     path: PathBuf,
     read: Read<C>,
-    /// Last content of the file, and its credentials.
     last: Mutex<Option<(String, Provider<C>)>>,
 }
 
@@ -43,7 +42,7 @@ impl<C: 'static> KeyFile<C> {
             source: format!("cannot read {}: {error}", self.path.display()).into(),
         };
         let text = fs::read_to_string(&self.path).map_err(failed)?;
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         if let Some((known, provider)) = &*last
             && *known == text
         {
@@ -98,7 +97,6 @@ pub(super) fn aws(
     KeyFile::open(path.into(), Box::new(read)).map(Some)
 }
 
-/// Reads the key of a profile.
 fn aws_key(text: &str, profile: &str) -> Option<AwsCredential> {
     let heading = format!("[{profile}]");
     let lines = text.lines().map(str::trim).skip_while(|line| *line != heading).skip(1);

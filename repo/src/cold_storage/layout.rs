@@ -37,7 +37,6 @@ pub(crate) const ARCHIVES: &str = "archives";
 /// writer that finds one above its own no longer owns the shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Position {
-    /// Epoch of the owner that wrote the manifest.
     pub epoch: u64,
     /// Increases by one with each manifest of an epoch.
     pub sequence: u64,
@@ -55,17 +54,14 @@ impl fmt::Display for Position {
     }
 }
 
-/// Subject of a manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Place {
-    /// Index of a shard.
+pub enum ManifestScope {
     Shard(u32),
-    /// Git mirror of the repository with this id.
     Mirror(Uuid),
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for ManifestScope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Shard(number) => write!(f, "{SHARDS}/{number:04}"),
@@ -74,13 +70,12 @@ impl fmt::Display for Place {
     }
 }
 
-impl From<u32> for Place {
+impl From<u32> for ManifestScope {
     fn from(shard: u32) -> Self {
         Self::Shard(shard)
     }
 }
 
-/// Returns the key of an object that tests conditional writes.
 pub(crate) fn probe(id: Uuid) -> String {
     format!("probe-{id}")
 }
@@ -99,11 +94,11 @@ pub(crate) fn document(key: &str) -> Option<u64> {
     (number.len() == 16).then(|| u64::from_str_radix(number, 16).ok())?
 }
 
-pub(crate) fn manifests(place: Place) -> String {
+pub(crate) fn manifests(place: ManifestScope) -> String {
     format!("{place}/manifests")
 }
 
-pub(crate) fn manifest(place: Place, at: Position) -> String {
+pub(crate) fn manifest(place: ManifestScope, at: Position) -> String {
     format!("{}/{:016x}-{:016x}.json", manifests(place), at.epoch, at.sequence)
 }
 
@@ -118,23 +113,23 @@ pub(crate) fn position(name: &str) -> Option<Position> {
     Some(Position { epoch: number(epoch)?, sequence: number(sequence)? })
 }
 
-pub(crate) fn files(place: Place) -> String {
+pub(crate) fn files(place: ManifestScope) -> String {
     format!("{place}/files")
 }
 
-pub(crate) fn files_of(place: Place, epoch: u64) -> String {
+pub(crate) fn files_of(place: ManifestScope, epoch: u64) -> String {
     format!("{}/{epoch:016x}", files(place))
 }
 
 /// Returns the key of a file. It contains the hash, so an interrupted upload can only have left the
 /// same bytes there.
-pub(crate) fn file(place: Place, epoch: u64, name: &str, sha256: &str) -> String {
+pub(crate) fn file(place: ManifestScope, epoch: u64, name: &str, sha256: &str) -> String {
     let hash = sha256.get(..16).unwrap_or(sha256);
     format!("{}/{name}.{hash}", files_of(place, epoch))
 }
 
 /// Parses the epoch in a file's key; `None` for other objects.
-pub(crate) fn epoch_of_file(place: Place, key: &str) -> Option<u64> {
+pub(crate) fn epoch_of_file(place: ManifestScope, key: &str) -> Option<u64> {
     let rest = key.strip_prefix(&files(place))?.strip_prefix('/')?;
     let (epoch, name) = rest.split_once('/')?;
     (epoch.len() == 16 && is_file_name(name)).then(|| u64::from_str_radix(epoch, 16).ok())?
@@ -160,7 +155,7 @@ mod tests {
                 at.push(Position { epoch, sequence });
             }
         }
-        let keys: Vec<_> = at.iter().map(|at| manifest(Place::Shard(7), *at)).collect();
+        let keys: Vec<_> = at.iter().map(|at| manifest(ManifestScope::Shard(7), *at)).collect();
         assert!(keys.is_sorted());
         for (key, at) in keys.iter().zip(at) {
             assert_eq!(position(key.rsplit('/').next().unwrap()), Some(at));
@@ -168,17 +163,20 @@ mod tests {
     }
 
     #[test]
-    fn names_that_lead_elsewhere_are_none() {
+    fn names_that_escape_the_folder_are_refused() {
         for name in ["", ".", "..", "../x", "a/b", ".hidden", "a\\b", "a\0", "ä", "a b"] {
             assert!(!is_file_name(name), "{name:?}");
         }
         assert!(!is_file_name(&"a".repeat(129)));
         assert!(is_file_name("0000000017.segment"));
         let hash = "00ff".repeat(16);
-        let key = file(Place::Shard(3), 10, "manifest", &hash);
-        assert_eq!(epoch_of_file(Place::Shard(3), &key), Some(10));
-        assert_eq!(epoch_of_file(Place::Mirror(Uuid::nil()), &key), None);
-        assert_eq!(epoch_of_file(Place::Shard(3), "shards/0003/files/000000000000000a/../x"), None);
+        let key = file(ManifestScope::Shard(3), 10, "manifest", &hash);
+        assert_eq!(epoch_of_file(ManifestScope::Shard(3), &key), Some(10));
+        assert_eq!(epoch_of_file(ManifestScope::Mirror(Uuid::nil()), &key), None);
+        assert_eq!(
+            epoch_of_file(ManifestScope::Shard(3), "shards/0003/files/000000000000000a/../x"),
+            None
+        );
         for name in [
             "1-2.json",
             "x",

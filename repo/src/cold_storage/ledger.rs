@@ -6,18 +6,14 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-/// Unfinished upload in parts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Begun {
-    /// Id of the upload in the store.
+pub(crate) struct PendingUpload {
     pub(crate) upload: String,
-    /// Size of the file.
     pub(crate) bytes: u64,
-    /// Size of its parts.
     pub(crate) part_bytes: u64,
     /// Ids of the uploaded parts in the store, by number.
     pub(crate) parts: BTreeMap<usize, String>,
@@ -26,11 +22,10 @@ pub(crate) struct Begun {
     pub(crate) failures: u32,
 }
 
-/// Unfinished uploads by key.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     path: Option<PathBuf>,
-    begun: Mutex<BTreeMap<String, Begun>>,
+    begun: Mutex<BTreeMap<String, PendingUpload>>,
 }
 
 impl Ledger {
@@ -40,20 +35,15 @@ impl Ledger {
         Self { path: Some(path.to_owned()), begun: Mutex::new(begun.unwrap_or_default()) }
     }
 
-    /// Whether the ledger is kept on disk.
-    pub(crate) fn is_kept(&self) -> bool {
+    pub(crate) fn is_persistent(&self) -> bool {
         self.path.is_some()
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Begun>> {
-        self.begun.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn get(&self, key: &str) -> Option<PendingUpload> {
+        self.begun.lock().get(key).cloned()
     }
 
-    pub(crate) fn get(&self, key: &str) -> Option<Begun> {
-        self.lock().get(key).cloned()
-    }
-
-    pub(crate) fn begin(&self, key: &str, begun: Begun) {
+    pub(crate) fn begin(&self, key: &str, begun: PendingUpload) {
         self.change(|all| drop(all.insert(key.to_owned(), begun)));
     }
 
@@ -83,9 +73,12 @@ impl Ledger {
     }
 
     /// Removes the uploads that are not wanted. The caller must abort them in the store.
-    pub(crate) fn take_others(&self, wanted: impl Fn(&str) -> bool) -> Vec<(String, Begun)> {
+    pub(crate) fn take_others(
+        &self,
+        wanted: impl Fn(&str) -> bool,
+    ) -> Vec<(String, PendingUpload)> {
         let mut taken = Vec::new();
-        if self.lock().keys().any(|key| !wanted(key)) {
+        if self.begun.lock().keys().any(|key| !wanted(key)) {
             self.change(|all| {
                 let (kept, others) =
                     std::mem::take(all).into_iter().partition(|(key, _)| wanted(key));
@@ -95,8 +88,8 @@ impl Ledger {
         taken
     }
 
-    fn change(&self, change: impl FnOnce(&mut BTreeMap<String, Begun>)) {
-        let mut begun = self.lock();
+    fn change(&self, change: impl FnOnce(&mut BTreeMap<String, PendingUpload>)) {
+        let mut begun = self.begun.lock();
         change(&mut begun);
         let Some(path) = &self.path else { return };
         let written = match begun.is_empty() {
@@ -111,7 +104,7 @@ impl Ledger {
     }
 }
 
-fn write(path: &Path, begun: &BTreeMap<String, Begun>) -> std::io::Result<()> {
+fn write(path: &Path, begun: &BTreeMap<String, PendingUpload>) -> std::io::Result<()> {
     let partial = path.with_extension("uploading-partial");
     fs::write(&partial, serde_json::to_vec(begun)?)?;
     fs::rename(partial, path)
@@ -123,11 +116,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_sent_is_known_after_a_crash_and_nonsense_is_nothing() {
+    fn the_ledger_survives_a_restart_and_a_corrupt_one_is_empty() {
         let folder = tempfile::TempDir::new().unwrap();
         let path = folder.path().join("0001.uploading");
         let ledger = Ledger::open(&path);
-        let begun = Begun {
+        let begun = PendingUpload {
             upload: "u".to_owned(),
             bytes: 9,
             part_bytes: 5,

@@ -8,11 +8,10 @@ use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::layout::{self, Place, Position};
+use super::layout::{self, ManifestScope, Position};
 use super::{ColdError, hash_file, hex};
 
 const FORMAT: u32 = 1;
-/// Maximum number of files in a manifest.
 const MAX_FILES: usize = 1_000_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +23,6 @@ pub struct ColdFile {
 }
 
 impl ColdFile {
-    /// Whether the local file at `path` has the same content.
     pub fn is_at(&self, path: &Path) -> bool {
         fs::metadata(path).is_ok_and(|there| there.is_file() && there.len() == self.bytes)
             && hash_file(path, self.bytes).is_ok_and(|hash| hash == self.sha256)
@@ -35,7 +33,7 @@ impl ColdFile {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ColdManifest {
     format: u32,
-    pub place: Place,
+    pub place: ManifestScope,
     pub position: Position,
     /// Random id of the writer, which changes with each takeover.
     pub writer: Uuid,
@@ -48,7 +46,7 @@ pub struct ColdManifest {
 }
 
 impl ColdManifest {
-    pub(crate) fn fence(place: Place, position: Position, writer: Uuid) -> Self {
+    pub(crate) fn fence(place: ManifestScope, position: Position, writer: Uuid) -> Self {
         Self {
             format: FORMAT,
             place,
@@ -61,7 +59,7 @@ impl ColdManifest {
     }
 
     pub(crate) fn uploaded(
-        place: Place,
+        place: ManifestScope,
         position: Position,
         writer: Uuid,
         generation: u64,
@@ -70,17 +68,14 @@ impl ColdManifest {
         Self { generation, files: Some(files), ..Self::fence(place, position, writer) }
     }
 
-    /// Copies the content to a new position after a takeover.
     pub(crate) fn adopted(&self, position: Position, writer: Uuid) -> Self {
         Self { position, writer, ..self.clone() }
     }
 
-    /// Returns the files; a fence has none.
     pub fn files(&self) -> impl Iterator<Item = (&String, &ColdFile)> {
         self.files.iter().flatten()
     }
 
-    /// Copies the manifest with only some of its files, to restore only those.
     #[must_use]
     pub fn only(&self, wanted: impl Fn(&str) -> bool) -> Self {
         let files = self.files().filter(|(name, _)| wanted(name));
@@ -104,8 +99,11 @@ impl ColdManifest {
         Ok(bytes)
     }
 
-    /// Decodes the manifest at a position, and validates all of it.
-    pub(crate) fn decode(place: Place, at: Position, bytes: &[u8]) -> Result<Self, ColdError> {
+    pub(crate) fn decode(
+        place: ManifestScope,
+        at: Position,
+        bytes: &[u8],
+    ) -> Result<Self, ColdError> {
         #[derive(Deserialize)]
         struct Sum {
             sha256: String,
@@ -135,7 +133,7 @@ impl ColdManifest {
         Ok(manifest)
     }
 
-    fn check(&self, place: Place, at: Position) -> Result<(), String> {
+    fn check(&self, place: ManifestScope, at: Position) -> Result<(), String> {
         if (self.place, self.position) != (place, at) {
             return Err(format!("it is that of {}, {}", self.place, self.position));
         }
@@ -162,7 +160,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    const PLACE: Place = Place::Shard(3);
+    const PLACE: ManifestScope = ManifestScope::Shard(3);
     const AT: Position = Position { epoch: 2, sequence: 7 };
 
     fn sample(name: &str, key: &str) -> ColdManifest {
@@ -172,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_and_every_changed_byte_is_seen() {
+    fn a_manifest_round_trips_and_every_changed_byte_is_detected() {
         let manifest = sample("a", &layout::file(PLACE, 2, "a", &"ab".repeat(32)));
         let bytes = manifest.encode().unwrap();
         assert_eq!(ColdManifest::decode(PLACE, AT, &bytes).unwrap(), manifest);
@@ -182,7 +180,7 @@ mod tests {
             assert!(ColdManifest::decode(PLACE, AT, &changed).is_err(), "byte {at}");
             assert!(ColdManifest::decode(PLACE, AT, &bytes[..at]).is_err(), "cut at {at}");
         }
-        assert!(ColdManifest::decode(Place::Shard(4), AT, &bytes).is_err());
+        assert!(ColdManifest::decode(ManifestScope::Shard(4), AT, &bytes).is_err());
         assert!(ColdManifest::decode(PLACE, AT.next(), &bytes).is_err());
     }
 
@@ -194,7 +192,7 @@ mod tests {
             ("a/b", &good),
             ("a", "cluster.json"),
             ("a", "shards/0003/files/../../x"),
-            ("a", &layout::file(Place::Shard(4), 2, "a", "ab")),
+            ("a", &layout::file(ManifestScope::Shard(4), 2, "a", "ab")),
             ("a", &layout::file(PLACE, 3, "a", "ab")),
         ] {
             let bytes = sample(name, key).encode().unwrap();

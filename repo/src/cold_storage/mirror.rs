@@ -7,18 +7,17 @@ use std::collections::BTreeMap;
 
 use uuid::Uuid;
 
-use super::layout::{Place, Position};
+use super::layout::{ManifestScope, Position};
 use super::manifest::{ColdFile, ColdManifest};
-use super::upload::{Local, SentBefore, Target};
+use super::upload::{LocalFile, ResumeState, Target};
 use super::{ColdError, ColdStorage};
 
 /// Number of attempts to find a free position while other writers interfere.
-const TRIES: u32 = 5;
+const MAX_ATTEMPTS: u32 = 5;
 
 impl ColdStorage {
-    /// Returns the newest state of a mirror; `None` if there is none.
     pub async fn newest_mirror(&self, id: Uuid) -> Result<Option<ColdManifest>, ColdError> {
-        let place = Place::Mirror(id);
+        let place = ManifestScope::Mirror(id);
         let positions = self.positions(place, None).await?;
         self.newest_of(place, &positions).await
     }
@@ -27,14 +26,14 @@ impl ColdStorage {
     pub(crate) async fn upload_mirror(
         &self,
         (id, epoch): (Uuid, u64),
-        files: Vec<Local>,
+        files: Vec<LocalFile>,
         kept: BTreeMap<String, ColdFile>,
     ) -> Result<ColdManifest, ColdError> {
-        let place = Place::Mirror(id);
+        let place = ManifestScope::Mirror(id);
         let mut all = kept;
-        let into = Target { place, epoch, before: &SentBefore::default() };
+        let into = Target { place, epoch, before: &ResumeState::default() };
         all.extend(self.upload_files(into, files, &|_| {}).await?);
-        for _ in 0..TRIES {
+        for _ in 0..MAX_ATTEMPTS {
             let top = self.positions(place, None).await?.pop();
             let at = match top.filter(|top| top.epoch >= epoch) {
                 // A position under this epoch is below all positions of a later owner.
@@ -61,7 +60,7 @@ impl ColdStorage {
     }
 
     pub(crate) async fn remove_mirror(&self, id: Uuid) -> Result<(), ColdError> {
-        for (key, _) in self.calls.list(&Place::Mirror(id).to_string(), None).await? {
+        for (key, _) in self.calls.list(&ManifestScope::Mirror(id).to_string(), None).await? {
             self.calls.delete(&key).await?;
         }
         Ok(())

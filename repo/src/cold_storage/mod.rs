@@ -12,7 +12,7 @@ mod backups;
 mod bandwidth;
 mod calls;
 mod claim;
-mod conditions;
+mod conditional_writes;
 mod config;
 mod counters;
 mod credentials;
@@ -27,10 +27,10 @@ mod manifest;
 mod mirror;
 #[cfg(feature = "mistakes")]
 mod mistakes;
+mod multipart;
 mod open;
 mod recovery;
 mod restore;
-mod send;
 mod upload;
 mod verify;
 
@@ -38,27 +38,30 @@ use std::sync::Arc;
 
 use object_store::ObjectStore;
 
-pub use self::audit::{Audit, AuditProgress, PlaceGarbage};
+pub use self::audit::{Audit, AuditProgress, ScopeGarbage};
 pub use self::backups::{LastBackup, LastBackups};
 pub use self::claim::ClusterClaim;
 pub use self::config::{ColdLimits, ColdStorageConfig};
-pub use self::counters::{ColdAction, ColdCounts, ColdOutcome, ColdTrouble};
+pub use self::counters::{ColdAction, ColdCounts, ColdFailure, ColdOutcome};
 pub use self::credentials::ColdCredentials;
 pub use self::error::ColdError;
 pub use self::fence::ShardFence;
-pub use self::garbage::Collected;
-pub use self::layout::{Place, Position};
+pub use self::garbage::CollectedGarbage;
+pub use self::layout::{ManifestScope, Position};
 pub use self::manifest::{ColdFile, ColdManifest};
 #[cfg(feature = "mistakes")]
 pub use self::mistakes::let_former_owners_upload;
 pub use self::recovery::Recovery;
-pub use self::verify::{Depth, Garbage, Problem, Verified};
+pub use self::verify::{AuditProblem, Depth, Garbage, Verification};
 
-pub(crate) use self::archive::{Archived, BUNDLE};
+pub(crate) use self::archive::{ArchiveManifest, BUNDLE};
 pub(crate) use self::restore::{empty_folder, sync_files, sync_folder};
-pub(crate) use self::upload::{Local, hash as hash_file};
+pub(crate) use self::upload::{LocalFile, hash as hash_file};
 
 use self::calls::{Calls, Store};
+
+#[doc(hidden)]
+pub use crate::compat::cold_storage::*;
 
 /// Receives the finished and the total number of bytes.
 pub type ColdProgress = Arc<dyn Fn(u64, u64) + Send + Sync>;
@@ -105,14 +108,12 @@ impl ColdStorage {
         Ok(Self { calls: Arc::new(Calls::new(store, (prefix, false), limits)?) })
     }
 
-    /// Returns the number of calls and of transferred bytes.
     pub fn counts(&self) -> ColdCounts {
         self.calls.counters.read()
     }
 
-    /// Returns the ongoing failure; `None` if the last calls were answered.
-    pub fn trouble(&self) -> Option<ColdTrouble> {
-        self.calls.counters.trouble()
+    pub fn ongoing_failure(&self) -> Option<ColdFailure> {
+        self.calls.counters.ongoing_failure()
     }
 
     /// Describes the location for users, without secrets.

@@ -20,7 +20,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Retries of a request within a call. Another call cannot send the same part of a multipart upload.
 const REQUEST_RETRIES: usize = 2;
 
-/// Returns the store and the prefix of its keys.
 pub(crate) fn store(
     config: &ColdStorageConfig,
     limits: &ColdLimits,
@@ -162,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn endpoints_that_would_leak_or_lead_astray_are_refused() {
+    fn insecure_and_malformed_endpoints_are_refused() {
         assert!(check_endpoint("https://s3.example.org", false).is_ok());
         assert!(check_endpoint("http://127.0.0.1:1", true).is_ok());
         for endpoint in ["http://127.0.0.1:1", "ftp://x", "nonsense", "https://me:hunter2@x"] {

@@ -13,7 +13,6 @@ use uuid::Uuid;
 use super::layout::{self, RECOVERIES};
 use super::{ColdError, ColdStorage};
 
-/// Claim to found a new Raft group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovery {
     /// Number of the recovery, from 1.
@@ -21,7 +20,6 @@ pub struct Recovery {
     pub cluster: Uuid,
     /// Id of the disk that founds the group.
     pub founder: u64,
-    /// Name of the node that founds the group.
     pub founder_name: String,
     #[serde(with = "time::serde::rfc3339")]
     pub made_at: OffsetDateTime,
@@ -33,7 +31,6 @@ impl ColdStorage {
         self.write_once(&layout::recovery(mine.number), mine).await
     }
 
-    /// Returns the recovery that was claimed last, if any.
     pub async fn newest_recovery(&self) -> Result<Option<Recovery>, ColdError> {
         let listed = self.calls.list(RECOVERIES, None).await?;
         match listed.last() {

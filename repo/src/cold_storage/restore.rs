@@ -4,20 +4,19 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use aws_lc_rs::digest::{Context, SHA256};
 use futures_util::{StreamExt, TryStreamExt};
+use parking_lot::Mutex;
 
-use super::calls::{Part, ranges};
+use super::calls::{FetchedPart, ranges};
 use super::manifest::{ColdFile, ColdManifest};
 use super::upload::blocking;
 use super::{ColdError, ColdProgress, ColdStorage, hex};
 
-/// Parts of a file that are fetched at the same time.
-const PARTS: usize = 4;
+const CONCURRENT_PARTS: usize = 4;
 
-struct Writing {
+struct HashingWriter {
     file: File,
     context: Context,
 }
@@ -49,7 +48,7 @@ impl ColdStorage {
     ) -> Result<Vec<String>, ColdError> {
         let lost = Mutex::default();
         self.restore_files(manifest, into, progress, Some(&lost)).await?;
-        Ok(lost.into_inner().unwrap_or_else(PoisonError::into_inner))
+        Ok(lost.into_inner())
     }
 
     async fn restore_files(
@@ -62,17 +61,17 @@ impl ColdStorage {
         let total = manifest.bytes();
         progress(0, total);
         let done = AtomicU64::new(0);
-        let tell = |bytes| progress(done.fetch_add(bytes, Ordering::Relaxed) + bytes, total);
-        let tell = &tell;
+        let advance = |bytes| progress(done.fetch_add(bytes, Ordering::Relaxed) + bytes, total);
+        let advance = &advance;
         let files: Vec<(PathBuf, ColdFile)> =
             manifest.files().map(|(name, file)| (into.join(name), file.clone())).collect();
         let fetching = files.into_iter().map(|(path, file)| async move {
-            match (self.restore_file(&file, &path, tell).await, lost) {
+            match (self.restore_file(&file, &path, advance).await, lost) {
                 (Err(error), Some(lost)) if error.is_lost() => {
                     tracing::error!(%error, "a file of a shard is lost");
                     let removed = fs::remove_file(&path);
                     removed.map_err(ColdError::io("cannot remove", path))?;
-                    lost.lock().unwrap_or_else(PoisonError::into_inner).push(file.key.clone());
+                    lost.lock().push(file.key.clone());
                     Ok(())
                 }
                 (result, _) => result,
@@ -89,14 +88,14 @@ impl ColdStorage {
         &self,
         file: &ColdFile,
         path: &Path,
-        told: &impl Fn(u64),
+        report: &impl Fn(u64),
     ) -> Result<(), ColdError> {
         let damaged = |detail: String| ColdError::Damaged { key: file.key.clone(), detail };
         let created = path.to_owned();
         let mut writing = blocking(move || {
             let file =
                 File::create_new(&created).map_err(ColdError::io("cannot create", created))?;
-            Ok(Writing { file, context: Context::new(&SHA256) })
+            Ok(HashingWriter { file, context: Context::new(&SHA256) })
         })
         .await?;
         let fetching = ranges(file.bytes, self.calls.limits.part_bytes).map(|range| async move {
@@ -104,7 +103,7 @@ impl ColdStorage {
             let part = self.calls.part(&file.key, range).await;
             part.map(|part| (part, wanted))
         });
-        let mut parts = futures_util::stream::iter(fetching).buffered(PARTS);
+        let mut parts = futures_util::stream::iter(fetching).buffered(CONCURRENT_PARTS);
         while let Some(fetched) = parts.next().await {
             let (part, wanted) = match fetched {
                 Ok(fetched) => fetched,
@@ -118,7 +117,7 @@ impl ColdStorage {
                 return Err(damaged(format!("it has fewer than its {} bytes", file.bytes)));
             }
             writing = write(writing, part, path).await?;
-            told(wanted);
+            report(wanted);
         }
         drop(parts);
         let fits = hex(writing.context.finish().as_ref()) == file.sha256;
@@ -140,7 +139,11 @@ impl ColdStorage {
     }
 }
 
-async fn write(mut writing: Writing, part: Part, path: &Path) -> Result<Writing, ColdError> {
+async fn write(
+    mut writing: HashingWriter,
+    part: FetchedPart,
+    path: &Path,
+) -> Result<HashingWriter, ColdError> {
     let path = path.to_owned();
     blocking(move || {
         writing.context.update(&part.bytes);
@@ -171,7 +174,6 @@ pub(crate) fn sync_folder(folder: &Path) -> Result<(), ColdError> {
         .map_err(ColdError::io("cannot sync", folder))
 }
 
-/// Creates an empty folder in place of an existing one.
 pub(crate) fn empty_folder(folder: &Path) -> Result<(), ColdError> {
     match fs::remove_dir_all(folder) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {

@@ -16,14 +16,13 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::ledger::Ledger;
 use super::manifest::{ColdFile, ColdManifest};
-use super::send::Sending;
-use super::{ColdError, ColdProgress, ColdStorage, Place, ShardFence, hex, layout};
+use super::multipart::ObjectUpload;
+use super::{ColdError, ColdProgress, ColdStorage, ManifestScope, ShardFence, hex, layout};
 
 const HASH_BUFFER: usize = 1 << 20;
 
-/// Results of an interrupted upload.
 #[derive(Debug, Default)]
-pub(crate) struct SentBefore {
+pub(crate) struct ResumeState {
     /// Sizes of uploaded files, by key.
     files: BTreeMap<String, u64>,
     /// Uploaded parts of other files.
@@ -32,12 +31,12 @@ pub(crate) struct SentBefore {
 
 #[derive(Clone, Copy)]
 pub(crate) struct Target<'a> {
-    pub(crate) place: Place,
+    pub(crate) place: ManifestScope,
     pub(crate) epoch: u64,
-    pub(crate) before: &'a SentBefore,
+    pub(crate) before: &'a ResumeState,
 }
 
-pub(crate) struct Local {
+pub(crate) struct LocalFile {
     pub(crate) name: String,
     pub(crate) path: PathBuf,
     pub(crate) bytes: u64,
@@ -64,7 +63,7 @@ impl ColdStorage {
         // Otherwise a former owner could send much data before it notices the takeover.
         match self.check_fence(fence).await {
             Err(ColdError::Fenced { .. }) if fence.may_have_sent => {
-                self.find_unanswered(fence).await?;
+                self.adopt_unacknowledged_manifest(fence).await?;
                 self.check_fence(fence).await?;
             }
             checked => checked?,
@@ -72,13 +71,13 @@ impl ColdStorage {
         let (mut files, missing) = compare(exported, fence.content.as_ref())?;
         let total = missing.iter().map(|local| local.bytes).sum();
         let done = AtomicU64::new(0);
-        let tell = |bytes| progress(done.fetch_add(bytes, Ordering::Relaxed) + bytes, total);
+        let advance = |bytes| progress(done.fetch_add(bytes, Ordering::Relaxed) + bytes, total);
         let (shard, epoch) = (fence.shard, fence.epoch);
         let before = self.sent_before(fence, &missing).await?;
         fence.may_have_sent = true;
         let into = Target { place: shard.into(), epoch, before: &before };
-        files.extend(self.upload_files(into, missing, &tell).await?);
-        self.forget_others(&before.ledger, |_| false).await;
+        files.extend(self.upload_files(into, missing, &advance).await?);
+        self.abort_other_uploads(&before.ledger, |_| false).await;
         #[cfg(feature = "mistakes")]
         if super::mistakes::former_owners_upload() {
             self.move_fence(fence).await?;
@@ -93,9 +92,9 @@ impl ColdStorage {
         Ok(manifest)
     }
 
-    /// Continues after the last manifest of this writer if it was written although its answer was lost. It would
+    /// Adopts this writer's last manifest if it was stored although the answer was lost. It would
     /// otherwise look like that of another writer.
-    async fn find_unanswered(&self, fence: &mut ShardFence) -> Result<(), ColdError> {
+    async fn adopt_unacknowledged_manifest(&self, fence: &mut ShardFence) -> Result<(), ColdError> {
         match self.read_manifest(fence.shard.into(), fence.position.next()).await {
             Ok(manifest) if manifest.writer == fence.writer => {
                 fence.position = manifest.position;
@@ -112,13 +111,13 @@ impl ColdStorage {
     async fn sent_before(
         &self,
         fence: &ShardFence,
-        missing: &[Local],
-    ) -> Result<SentBefore, ColdError> {
-        let mut before = SentBefore::default();
+        missing: &[LocalFile],
+    ) -> Result<ResumeState, ColdError> {
+        let mut before = ResumeState::default();
         let folder = layout::files_of(fence.shard.into(), fence.epoch);
         if let Some(path) = &fence.ledger {
             before.ledger = Ledger::open(path);
-            self.forget_others(&before.ledger, |key| key.starts_with(&folder)).await;
+            self.abort_other_uploads(&before.ledger, |key| key.starts_with(&folder)).await;
         }
         if !fence.may_have_sent || missing.is_empty() {
             return Ok(before);
@@ -128,17 +127,16 @@ impl ColdStorage {
         Ok(before)
     }
 
-    /// Aborts unfinished uploads that will not be continued.
-    async fn forget_others(&self, ledger: &Ledger, wanted: impl Fn(&str) -> bool) {
+    async fn abort_other_uploads(&self, ledger: &Ledger, wanted: impl Fn(&str) -> bool) {
         for (key, begun) in ledger.take_others(wanted) {
-            self.calls.forget(&key, &begun).await;
+            self.calls.abort_upload(&key, &begun).await;
         }
     }
 
     pub(crate) async fn upload_files(
         &self,
         into: Target<'_>,
-        files: Vec<Local>,
+        files: Vec<LocalFile>,
         sent: &(impl Fn(u64) + Sync),
     ) -> Result<Vec<(String, ColdFile)>, ColdError> {
         let sending = files.into_iter().map(|local| async move {
@@ -152,7 +150,7 @@ impl ColdStorage {
     async fn upload_file(
         &self,
         Target { place, epoch, before }: Target<'_>,
-        local: &Local,
+        local: &LocalFile,
         sent: &impl Fn(u64),
     ) -> Result<ColdFile, ColdError> {
         let sha256 = hash_of(local).await?;
@@ -161,12 +159,11 @@ impl ColdStorage {
         self.put_file(file, local, before, sent).await
     }
 
-    /// Uploads a file under an unused key.
     pub(crate) async fn upload_as(
         &self,
         key: String,
-        local: &Local,
-        before: &SentBefore,
+        local: &LocalFile,
+        before: &ResumeState,
         sent: &(impl Fn(u64) + Sync),
     ) -> Result<ColdFile, ColdError> {
         let file = ColdFile { key, bytes: local.bytes, sha256: hash_of(local).await? };
@@ -176,8 +173,8 @@ impl ColdStorage {
     async fn put_file(
         &self,
         file: ColdFile,
-        local: &Local,
-        before: &SentBefore,
+        local: &LocalFile,
+        before: &ResumeState,
         sent: &impl Fn(u64),
     ) -> Result<ColdFile, ColdError> {
         let bytes = file.bytes;
@@ -201,7 +198,7 @@ impl ColdStorage {
                     let path = local.path.clone();
                     blocking(move || read(&path, range))
                 };
-                let object = Sending { key: &file.key, bytes, ledger: &before.ledger };
+                let object = ObjectUpload { key: &file.key, bytes, ledger: &before.ledger };
                 self.calls.send(object, part, sent).await?;
                 match self.calls.size(&file.key).await? {
                     Some(there) if there == bytes => {}
@@ -218,7 +215,7 @@ impl ColdStorage {
     }
 }
 
-async fn hash_of(local: &Local) -> Result<String, ColdError> {
+async fn hash_of(local: &LocalFile) -> Result<String, ColdError> {
     let (path, bytes) = (local.path.clone(), local.bytes);
     blocking(move || hash(&path, bytes)).await
 }
@@ -233,7 +230,7 @@ fn other_content(key: &str) -> ColdError {
 fn compare(
     exported: &Path,
     before: Option<&ColdManifest>,
-) -> Result<(BTreeMap<String, ColdFile>, Vec<Local>), ColdError> {
+) -> Result<(BTreeMap<String, ColdFile>, Vec<LocalFile>), ColdError> {
     let before = before.and_then(|manifest| manifest.files.as_ref());
     let (mut there, mut missing) = (BTreeMap::new(), Vec::new());
     let entries = fs::read_dir(exported).and_then(Iterator::collect::<Result<Vec<_>, _>>);
@@ -251,7 +248,7 @@ fn compare(
         let known = before.and_then(|files| files.get(&name));
         match known.filter(|file| file.bytes == bytes && name != MANIFEST_FILE) {
             Some(file) => drop(there.insert(name, file.clone())),
-            None => missing.push(Local { name, path, bytes }),
+            None => missing.push(LocalFile { name, path, bytes }),
         }
     }
     Ok((there, missing))

@@ -10,9 +10,8 @@ use uuid::Uuid;
 
 use super::calls::ranges;
 use super::manifest::{ColdFile, ColdManifest};
-use super::{ColdError, ColdStorage, Place, Position, hex, layout};
+use super::{ColdError, ColdStorage, ManifestScope, Position, hex, layout};
 
-/// Depth of an audit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Depth {
     /// Checks that every object exists and has the right size.
@@ -21,12 +20,10 @@ pub enum Depth {
     Contents,
 }
 
-/// Missing or damaged object, or unreadable manifest.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Problem {
+pub struct AuditProblem {
     pub key: String,
-    /// Description for users.
     pub message: String,
     /// Whether the newest content needs the object and cannot be restored without it. Problems with
     /// older content do no harm.
@@ -41,27 +38,20 @@ pub struct Garbage {
     pub manifests: u64,
     /// Number of files that no manifest names, including those of a running upload.
     pub files: u64,
-    /// Size of these files.
     pub bytes: u64,
 }
 
-/// Result of the audit of a shard or mirror.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Verified {
-    /// Number of manifests that were read.
+pub struct Verification {
     pub manifests: u64,
-    /// Number of files in these manifests.
     pub files: u64,
-    /// Size of these files.
     pub bytes: u64,
     /// Missing and damaged objects, sorted by key.
-    pub problems: Vec<Problem>,
-    /// Removable objects.
+    pub problems: Vec<AuditProblem>,
     pub garbage: Garbage,
 }
 
-/// File with the newest manifest that names it.
-struct Named {
+struct ReferencedFile {
     file: ColdFile,
     by: Position,
 }
@@ -72,12 +62,12 @@ impl ColdStorage {
     /// bytes whose checksum is computed. Lost objects are reported as problems, not as errors.
     pub async fn verify(
         &self,
-        place: impl Into<Place>,
+        place: impl Into<ManifestScope>,
         depth: Depth,
         read: &(dyn Fn(u64) + Sync),
-    ) -> Result<Verified, ColdError> {
+    ) -> Result<Verification, ColdError> {
         let place = place.into();
-        let mut verified = Verified::default();
+        let mut verified = Verification::default();
         let positions = self.positions(place, None).await?;
         let mut lost = Vec::new();
         let (newest, named) =
@@ -90,7 +80,7 @@ impl ColdStorage {
         verified.bytes = named.values().map(|named| named.file.bytes).sum();
         let mut sound = Vec::new();
         for named in named.values() {
-            match misses(&named.file, there.get(named.file.key.as_str()).copied()) {
+            match size_mismatch(&named.file, there.get(named.file.key.as_str()).copied()) {
                 Some(error) => lost.push((named.by, error)),
                 None => sound.push(named),
             }
@@ -118,10 +108,10 @@ impl ColdStorage {
     /// Reads every manifest. Returns the position of the newest content, and the files of all manifests.
     async fn verify_manifests(
         &self,
-        place: Place,
+        place: ManifestScope,
         positions: &[Position],
-        (verified, lost): (&mut Verified, &mut Vec<(Position, ColdError)>),
-    ) -> Result<(Option<Position>, BTreeMap<String, Named>), ColdError> {
+        (verified, lost): (&mut Verification, &mut Vec<(Position, ColdError)>),
+    ) -> Result<(Option<Position>, BTreeMap<String, ReferencedFile>), ColdError> {
         let reading = positions.iter().rev().map(|at| async move {
             let read: Result<ColdManifest, ColdError> = self.read_manifest(place, *at).await;
             (*at, read)
@@ -144,7 +134,7 @@ impl ColdStorage {
                 newest = Some(at);
             }
             for file in manifest.files.into_iter().flat_map(BTreeMap::into_values) {
-                named.entry(file.key.clone()).or_insert(Named { file, by: at });
+                named.entry(file.key.clone()).or_insert(ReferencedFile { file, by: at });
             }
         }
         Ok((newest, named))
@@ -153,7 +143,7 @@ impl ColdStorage {
     /// Reads files, and returns those that differ from what was uploaded.
     async fn verify_contents(
         &self,
-        named: Vec<&Named>,
+        named: Vec<&ReferencedFile>,
         read: &(dyn Fn(u64) + Sync),
     ) -> Result<Vec<(Position, ColdError)>, ColdError> {
         let checking = named.into_iter().map(|named| async move {
@@ -192,10 +182,10 @@ impl ColdStorage {
     /// removed meanwhile.
     async fn problem(
         &self,
-        place: Place,
+        place: ManifestScope,
         (by, error): (Position, ColdError),
         newest: Option<Position>,
-    ) -> Result<Option<Problem>, ColdError> {
+    ) -> Result<Option<AuditProblem>, ColdError> {
         let (ColdError::Missing { key } | ColdError::Damaged { key, .. }) = &error else {
             return Err(error);
         };
@@ -205,10 +195,9 @@ impl ColdStorage {
             return Ok(None);
         }
         let is_needed = newest.is_none_or(|newest| by >= newest);
-        Ok(Some(Problem { key: key.clone(), message: error.to_string(), is_needed }))
+        Ok(Some(AuditProblem { key: key.clone(), message: error.to_string(), is_needed }))
     }
 
-    /// Lists the repositories with a mirror in cold storage.
     pub async fn mirrors(&self) -> Result<Vec<Uuid>, ColdError> {
         let names = self.calls.folders(layout::MIRRORS).await?;
         let mut ids: Vec<Uuid> = names.iter().filter_map(|name| name.parse().ok()).collect();
@@ -216,7 +205,6 @@ impl ColdStorage {
         Ok(ids)
     }
 
-    /// Lists the shards in cold storage, by number.
     pub async fn shards(&self) -> Result<Vec<u32>, ColdError> {
         let names = self.calls.folders(layout::SHARDS).await?;
         let mut shards: Vec<u32> = names.iter().filter_map(|name| name.parse().ok()).collect();
@@ -225,8 +213,7 @@ impl ColdStorage {
     }
 }
 
-/// Returns what is wrong with a file whose object has the size `there`.
-pub(super) fn misses(file: &ColdFile, there: Option<u64>) -> Option<ColdError> {
+pub(super) fn size_mismatch(file: &ColdFile, there: Option<u64>) -> Option<ColdError> {
     let key = file.key.clone();
     match there {
         None => Some(ColdError::Missing { key }),

@@ -15,12 +15,10 @@ use super::file_log::{CommitSummary, Version, Versions};
 use super::line_diff::hunks;
 use super::tree::Trees;
 
-/// Number of cached texts.
-const KEPT_TEXTS: usize = 4;
+const MAX_CACHED_TEXTS: usize = 4;
 /// Size of the largest version that is compared.
 pub const MAX_BLAMED_BYTES: u64 = 16 << 20;
 
-/// Origins of the lines of a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Blame {
     pub commits: Vec<CommitSummary>,
@@ -31,7 +29,6 @@ pub struct Blame {
 /// Line number in the file, and in the version that is being compared.
 type Line = (u32, u32);
 
-/// Finds the commit of each line until the deadline.
 pub fn blame(
     trees: &mut Trees<'_, '_>,
     path: &[u8],
@@ -120,7 +117,7 @@ impl Texts {
         let Some(bytes) = trees.content(&id, MAX_BLAMED_BYTES)? else { return Ok(None) };
         let text =
             decode(bytes, None).map_or_else(|| bytes.to_vec(), |(text, _)| text.into_bytes());
-        if self.kept.len() == KEPT_TEXTS {
+        if self.kept.len() == MAX_CACHED_TEXTS {
             self.kept.clear();
         }
         let text = Rc::new(text);

@@ -17,13 +17,10 @@ use gix::hash::{Kind as HashKind, ObjectId};
 use super::GitError;
 use super::mirror::Mirror;
 
-/// Interval at which the program's state is checked.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 /// Maximum length of a line in a bundle's header: an id, and the name of a ref or the title of a commit.
 const MAX_LINE: u64 = 64 << 10;
-/// Number of bytes that are kept of the program's output.
-const MAX_COMPLAINT: u64 = 4096;
-/// Settings that override the configuration of a repository.
+const MAX_OUTPUT_BYTES: u64 = 4096;
 const SETTINGS: [&str; 5] = [
     "protocol.allow=never",
     "core.hooksPath=/dev/null",
@@ -32,23 +29,20 @@ const SETTINGS: [&str; 5] = [
     "pack.threads=1",
 ];
 
-/// The `git` program, with a timeout and a check for cancellation.
 pub(crate) struct Git<'a> {
     pub(crate) program: &'a Path,
     pub(crate) timeout: Duration,
     pub(crate) stop: &'a (dyn Fn() -> bool + Sync),
 }
 
-/// Contents of a bundle.
-pub(crate) struct Contents {
+pub(crate) struct BundleContents {
     /// Full names of refs with their objects, which the mirror must have.
     pub(crate) refs: Vec<(BString, ObjectId)>,
     /// Objects that every reader of the bundle already has.
     pub(crate) without: Vec<ObjectId>,
 }
 
-impl Contents {
-    /// Formats the revisions for git's standard input.
+impl BundleContents {
     fn revisions(&self) -> String {
         let wanted = self.refs.iter().map(|(_, id)| format!("{id}\n"));
         wanted.chain(self.without.iter().map(|id| format!("^{id}\n"))).collect()
@@ -61,7 +55,7 @@ impl Git<'_> {
     pub(crate) fn create_bundle(
         &self,
         mirror: &Mirror,
-        contents: &Contents,
+        contents: &BundleContents,
         into: &Path,
     ) -> Result<bool, GitError> {
         if !self.has_new_objects(mirror, contents)? {
@@ -84,7 +78,7 @@ impl Git<'_> {
     fn write_bundle(
         &self,
         mirror: &Mirror,
-        contents: &Contents,
+        contents: &BundleContents,
         into: &Path,
     ) -> Result<(), GitError> {
         let mut header = match mirror.hash() {
@@ -111,7 +105,7 @@ impl Git<'_> {
     fn boundary(
         &self,
         mirror: &Mirror,
-        contents: &Contents,
+        contents: &BundleContents,
     ) -> Result<BTreeSet<ObjectId>, GitError> {
         if contents.without.is_empty() {
             return Ok(BTreeSet::new());
@@ -132,8 +126,11 @@ impl Git<'_> {
         Ok(boundary)
     }
 
-    /// Whether the bundle would contain any object.
-    fn has_new_objects(&self, mirror: &Mirror, contents: &Contents) -> Result<bool, GitError> {
+    fn has_new_objects(
+        &self,
+        mirror: &Mirror,
+        contents: &BundleContents,
+    ) -> Result<bool, GitError> {
         let mut command = self.command(mirror);
         command.args(["rev-list", "--objects", "--no-object-names", "--max-count=1", "--stdin"]);
         let found = self.run(command, contents.revisions().as_bytes(), mirror.path())?;
@@ -225,7 +222,6 @@ impl Git<'_> {
         self.run_into(command, input, what, Stdio::piped())
     }
 
-    /// Like [`Self::run`], with another destination for the output.
     fn run_into(
         &self,
         mut command: Command,
@@ -236,7 +232,7 @@ impl Git<'_> {
         let failed = |detail: String| GitError::Bundle { path: what.to_owned(), detail };
         command.stdin(Stdio::piped()).stdout(output).stderr(Stdio::piped()).process_group(0);
         let child = command.spawn().map_err(GitError::io("cannot start", self.program))?;
-        let mut running = Running(child);
+        let mut running = ChildGuard(child);
         let stdout = running.0.stdout.take();
         let (Some(mut stdin), Some(stderr)) = (running.0.stdin.take(), running.0.stderr.take())
         else {
@@ -246,20 +242,19 @@ impl Git<'_> {
             // Each stream has a thread, so that no full pipe blocks the program.
             scope.spawn(move || drop(stdin.write_all(input)));
             let out = scope.spawn(|| stdout.map(start_of).unwrap_or_default());
-            let complaint = scope.spawn(|| start_of(stderr));
+            let errors = scope.spawn(|| start_of(stderr));
             let ended = self.wait(&mut running, what);
             if ended.is_err() {
                 running.kill();
             }
             let out = out.join().unwrap_or_default();
-            let complaint = complaint.join().unwrap_or_default();
+            let errors = errors.join().unwrap_or_default();
             let succeeded = ended?;
-            if succeeded { Ok(out) } else { Err(failed(one_line(&complaint))) }
+            if succeeded { Ok(out) } else { Err(failed(one_line(&errors))) }
         })
     }
 
-    /// Waits for the end of the program, and returns whether it succeeded.
-    fn wait(&self, running: &mut Running, what: &Path) -> Result<bool, GitError> {
+    fn wait(&self, running: &mut ChildGuard, what: &Path) -> Result<bool, GitError> {
         let started = Instant::now();
         loop {
             let status = running.0.try_wait().map_err(GitError::io("cannot wait for", "git"))?;
@@ -273,14 +268,14 @@ impl Git<'_> {
                 let location = what.display().to_string();
                 return Err(GitError::TimedOut { location, what: "git", limit: self.timeout });
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(CHECK_INTERVAL);
         }
     }
 }
 
 /// Moves the pack of a bundle into a mirror, with its index. A bundle is a header followed by a
 /// pack, so nothing has to be unpacked.
-pub(crate) fn place_pack(bundle: &Path, index: &Path, mirror: &Mirror) -> Result<(), GitError> {
+pub(crate) fn install_pack(bundle: &Path, index: &Path, mirror: &Mirror) -> Result<(), GitError> {
     let file = File::open(bundle).map_err(GitError::io("cannot open", bundle))?;
     let mut reader = BufReader::new(file);
     let mut line = Vec::new();
@@ -315,10 +310,9 @@ pub(crate) fn place_pack(bundle: &Path, index: &Path, mirror: &Mirror) -> Result
     std::fs::rename(index, &beside).map_err(GitError::io("cannot move into place", &beside))
 }
 
-/// Program that is killed on drop.
-struct Running(Child);
+struct ChildGuard(Child);
 
-impl Running {
+impl ChildGuard {
     fn kill(&mut self) {
         if let Ok(Some(_)) = self.0.try_wait() {
             return;
@@ -332,7 +326,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for ChildGuard {
     fn drop(&mut self) {
         self.kill();
     }
@@ -361,7 +355,7 @@ fn tips(bundle: &Path) -> Result<Vec<ObjectId>, GitError> {
 fn start_of(mut stream: impl Read) -> Vec<u8> {
     let mut kept = Vec::new();
     // A read error ends the output.
-    let _ = stream.by_ref().take(MAX_COMPLAINT).read_to_end(&mut kept);
+    let _ = stream.by_ref().take(MAX_OUTPUT_BYTES).read_to_end(&mut kept);
     let _ = std::io::copy(&mut stream, &mut std::io::sink());
     kept
 }
@@ -438,11 +432,11 @@ mod tests {
                 vec![(BString::from("refs/heads/main"), main), (BString::from("refs/tags/v1"), tag)]
             };
             let [full, new, none] = ["full", "new", "none"].map(|name| folder.join(name));
-            let contents = Contents { refs: refs(first), without: Vec::new() };
+            let contents = BundleContents { refs: refs(first), without: Vec::new() };
             assert!(maker.create_bundle(&mirror, &contents, &full).unwrap());
-            let contents = Contents { refs: refs(second), without: vec![first, tag] };
+            let contents = BundleContents { refs: refs(second), without: vec![first, tag] };
             assert!(maker.create_bundle(&mirror, &contents, &new).unwrap());
-            let contents = Contents { refs: refs(second), without: vec![second, tag] };
+            let contents = BundleContents { refs: refs(second), without: vec![second, tag] };
             assert!(!maker.create_bundle(&mirror, &contents, &none).unwrap());
             git(folder, &["clone", "--quiet", "full", "copy"]);
             let copy = folder.join("copy");

@@ -21,7 +21,6 @@ pub enum GitError {
         /// Setting that would allow it; may be empty.
         hint: &'static str,
     },
-    /// The host has an address to which connections are not allowed.
     #[error("{location} is not fetched: {reason} (`git.allow_private_addresses`)")]
     AddressNotAllowed {
         location: String,
@@ -42,33 +41,19 @@ pub enum GitError {
     NotARepository { location: String, detail: String },
     /// The repository exists, but cannot be read.
     #[error("cannot read the repository {location}: {detail}")]
-    Unreadable {
-        location: String,
-        /// Reason and remedy.
-        detail: String,
-    },
+    Unreadable { location: String, detail: String },
     #[error("{location} does not exist; check the URL: {detail}")]
     RemoteNotFound { location: String, detail: String },
     #[error("{location} needs authentication: {detail}")]
-    AuthenticationRequired {
-        location: String,
-        /// Message of the remote, and a remedy.
-        detail: String,
-    },
+    AuthenticationRequired { location: String, detail: String },
     #[error("cannot reach {location}: {detail}")]
     HostUnreachable { location: String, detail: String },
     #[error("{location}: {what} took longer than {limit:?}; it will be retried")]
     TimedOut { location: String, what: &'static str, limit: Duration },
-    /// The repository exceeds the size limit of mirrors.
     #[error(
         "{location} has more than {limit} bytes, the limit of one repository; raise it to index this one"
     )]
-    TooLarge {
-        location: String,
-        /// Limit in bytes.
-        limit: u64,
-    },
-    /// A revision exceeds the limit for listed files.
+    TooLarge { location: String, limit: u64 },
     #[error(
         "a revision has more than {limit} files, the limit of one repository; raise it to index this one"
     )]
@@ -85,17 +70,14 @@ pub enum GitError {
     },
     #[error("stopped before it was complete")]
     Cancelled,
-    /// The fetch failed for another reason.
     #[error("fetching {location} failed: {detail}")]
     Fetch { location: String, detail: String },
     #[error("the mirror {path} cannot be read ({detail}); it is fetched anew")]
     Mirror { path: PathBuf, detail: String },
-    /// The `git` program failed.
     #[error("git cannot make or read the bundle {path}: {detail}")]
     Bundle {
-        /// The bundle, or its mirror.
+        /// The bundle or its mirror.
         path: PathBuf,
-        /// Message of git.
         detail: String,
     },
     #[error("object {id} cannot be read: {detail}")]
@@ -105,16 +87,10 @@ pub enum GitError {
         detail: String,
     },
     #[error("{action} {path}: {source}")]
-    Io {
-        /// Failed action, such as `cannot write`.
-        action: &'static str,
-        path: PathBuf,
-        source: io::Error,
-    },
+    Io { action: &'static str, path: PathBuf, source: io::Error },
 }
 
 impl GitError {
-    /// Returns a stable identifier for programs.
     pub fn code(&self) -> &'static str {
         match self {
             Self::InvalidUrl { .. } => "invalid-url",
@@ -168,7 +144,6 @@ impl GitError {
         }
     }
 
-    /// Returns the error for a local repository that the process may not read.
     pub(crate) fn permission_denied(location: &str, reason: &dyn fmt::Display) -> Self {
         let detail = format!("{reason}; give read access to the user that runs the server");
         Self::Unreadable { location: location.to_owned(), detail }

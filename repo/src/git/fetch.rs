@@ -25,20 +25,15 @@ const MAX_PACKS: usize = 200;
 const REMOVALS: u32 = 20;
 const BETWEEN_REMOVALS: Duration = Duration::from_millis(50);
 
-/// Limits of a fetch, and its callbacks.
 pub struct FetchContext<'a> {
     pub config: &'a GitConfig,
-    /// Whether to cancel the fetch.
     pub stop: &'a (dyn Fn() -> bool + Sync),
-    /// Receives the progress of the fetch.
     pub report: &'a (dyn Fn(Progress) + Sync),
-    /// URL for errors.
     pub location: String,
     pub started: Instant,
 }
 
 impl FetchContext<'_> {
-    /// Fails if the fetch was cancelled, takes too long, or has received too many bytes.
     pub(crate) fn check(&self, received: u64) -> Result<(), GitError> {
         if (self.stop)() {
             return Err(GitError::Cancelled);
@@ -67,14 +62,11 @@ impl FetchContext<'_> {
 pub struct Fetched {
     pub mirror: Mirror,
     pub refs: RefSnapshot,
-    /// Notices for users.
     pub notices: Vec<String>,
-    /// Files of a local source.
     source: Option<SourceFiles>,
 }
 
 impl Fetched {
-    /// Uses a mirror without fetching.
     pub(crate) fn of_mirror(mirror: Mirror) -> Result<Self, GitError> {
         let refs = mirror.refs()?;
         Ok(Self { mirror, refs, notices: Vec::new(), source: None })
@@ -89,7 +81,7 @@ impl Fetched {
 
 /// Folders of a mirror and of its replacement, on the same file system.
 #[derive(Clone, Copy, Debug)]
-pub struct MirrorPlace<'p> {
+pub struct MirrorPaths<'p> {
     pub home: &'p Path,
     /// Folder that only this fetch uses.
     pub temporary: &'p Path,
@@ -101,7 +93,7 @@ pub struct MirrorPlace<'p> {
 /// After an error, the mirror has its former refs, and possibly more objects.
 pub fn fetch(
     url: &RemoteUrl,
-    place: MirrorPlace<'_>,
+    place: MirrorPaths<'_>,
     globs: &[String],
     anew: bool,
     context: &FetchContext<'_>,
@@ -109,10 +101,9 @@ pub fn fetch(
     fetch_from(&Remote::new(url), place, globs, anew, context)
 }
 
-/// Like [`fetch`], with a credential.
 pub fn fetch_from(
     remote: &Remote<'_>,
-    place: MirrorPlace<'_>,
+    place: MirrorPaths<'_>,
     globs: &[String],
     anew: bool,
     context: &FetchContext<'_>,
@@ -153,10 +144,10 @@ pub(crate) fn has_changed(
             source.refs
         }
         RemoteUrl::Http(_) | RemoteUrl::Ssh(_) => {
-            match remote::look(remote, mirror, globs, context)? {
+            match remote::list_selected(remote, mirror, globs, context)? {
                 Received::OtherFormat(_) => return Ok(true),
                 Received::Refs(refs) => {
-                    select(remote, mirror, globs, refs, (remote::look, context))?.0
+                    select(remote, mirror, globs, refs, (remote::list_selected, context))?.0
                 }
             }
         }
@@ -179,7 +170,7 @@ fn usable(home: &Path) -> Option<Mirror> {
 
 fn copy(
     path: &Path,
-    place: MirrorPlace<'_>,
+    place: MirrorPaths<'_>,
     globs: &[String],
     existing: Option<Mirror>,
     context: &FetchContext<'_>,
@@ -196,7 +187,7 @@ fn copy(
 
 fn receive(
     remote: &Remote<'_>,
-    place: MirrorPlace<'_>,
+    place: MirrorPaths<'_>,
     globs: &[String],
     existing: Option<Mirror>,
     context: &FetchContext<'_>,
@@ -217,8 +208,8 @@ fn receive(
     Ok(Fetched { mirror, refs, notices, source: None })
 }
 
-/// Function that requests the refs that globs select.
-type Ask = fn(&Remote<'_>, &Mirror, &[String], &FetchContext<'_>) -> Result<Received, GitError>;
+type RequestRefs =
+    fn(&Remote<'_>, &Mirror, &[String], &FetchContext<'_>) -> Result<Received, GitError>;
 
 /// Checks that a remote has refs that the globs select. If the default branch does not exist,
 /// requests the branch that replaces it. Returns the refs to index, and notices for users.
@@ -227,7 +218,7 @@ fn select(
     mirror: &Mirror,
     globs: &[String],
     mut refs: RefSnapshot,
-    (ask, context): (Ask, &FetchContext<'_>),
+    (ask, context): (RequestRefs, &FetchContext<'_>),
 ) -> Result<(RefSnapshot, Vec<String>), GitError> {
     if !selection::needs_all_refs(&refs, globs) {
         let notices = selection::check(&mut refs, globs, &context.location)?;
@@ -254,7 +245,6 @@ fn select(
     Ok((refs, notices))
 }
 
-/// Mirror that a fetch writes into.
 struct Target {
     mirror: Mirror,
     fresh: bool,
@@ -262,7 +252,7 @@ struct Target {
 
 impl Target {
     fn new(
-        place: MirrorPlace<'_>,
+        place: MirrorPaths<'_>,
         existing: Option<Mirror>,
         hash: HashKind,
     ) -> Result<Self, GitError> {
@@ -273,8 +263,7 @@ impl Target {
         Ok(Self { mirror: Mirror::create(place.temporary, hash)?, fresh: true })
     }
 
-    /// Writes the refs, and moves a new mirror into place.
-    fn finish(self, place: MirrorPlace<'_>, refs: &RefSnapshot) -> Result<Mirror, GitError> {
+    fn finish(self, place: MirrorPaths<'_>, refs: &RefSnapshot) -> Result<Mirror, GitError> {
         crate::failpoint!("fetch-refs");
         self.mirror.write_refs(refs)?;
         if !self.fresh {
@@ -321,7 +310,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_goes_though_someone_still_writes_there() {
+    fn a_folder_is_removed_despite_a_concurrent_writer() {
         let parent = tempfile::tempdir().unwrap();
         let folder = parent.path().join("clone");
         fs::create_dir(&folder).unwrap();

@@ -10,7 +10,6 @@ use gix::objs::{CommitRef, Kind};
 use super::GitError;
 use super::tree::Trees;
 
-/// Summary of a commit for lists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitSummary {
     pub id: String,
@@ -18,7 +17,6 @@ pub struct CommitSummary {
     pub author: String,
     /// Commit time, in seconds since 1970.
     pub seconds: i64,
-    /// First line of the message.
     pub summary: String,
 }
 
@@ -63,8 +61,8 @@ impl Eq for Version {}
 pub(super) struct Versions<'t, 'r, 'a> {
     pub(super) trees: &'t mut Trees<'r, 'a>,
     path: &'t [u8],
-    /// Objects at the rest of the path, by the folder that its first part leads to. Most commits do
-    /// not change that folder.
+    /// Caches the object at the path by the id of the path's first folder, which most commits do
+    /// not change.
     below: HashMap<ObjectId, Option<ObjectId>>,
 }
 
@@ -73,7 +71,6 @@ impl<'t, 'r, 'a> Versions<'t, 'r, 'a> {
         Self { trees, path, below: HashMap::new() }
     }
 
-    /// Reads a commit; returns `None` if it is missing or damaged.
     pub(super) fn read(&mut self, id: ObjectId) -> Result<Option<Version>, GitError> {
         let Some((Kind::Commit, bytes)) = self.trees.object(&id)? else { return Ok(None) };
         let Ok(commit) = CommitRef::from_bytes(bytes, id.kind()) else { return Ok(None) };
@@ -119,7 +116,6 @@ impl<'t, 'r, 'a> Versions<'t, 'r, 'a> {
     }
 }
 
-/// Returns the author of a commit in the form `name <address>`.
 pub(super) fn author_of(commit: &CommitRef<'_>, bytes: &[u8]) -> String {
     commit.author().map_or_else(
         |_| String::new(),

@@ -15,27 +15,22 @@ use gix::objs::{CommitRef, Kind};
 
 use super::GitError;
 use super::file_log::author_of;
-use super::tree::{Entries, Trees, file_kind, join, named};
+use super::tree::{Entries, Trees, file_kind, find_entry, join};
 
 /// Maximum number of cached trees. Each tree is compared with that of a child, and later with those
 /// of the parents.
-const KEPT_TREES: usize = 4_096;
-/// Maximum number of unreadable commits in the result.
-const NAMED_UNREADABLE: usize = 16;
-/// Number of commits between two progress reports.
+const MAX_CACHED_TREES: usize = 4_096;
+const MAX_UNREADABLE: usize = 16;
 const COMMITS_PER_REPORT: u64 = 1_000;
 
 /// Path of a file, and the id of its content.
 pub type File = (Vec<u8>, ObjectId);
 
-/// Parameters of a search for last changes.
-pub struct Wanted<'w> {
-    /// Commits to start at.
+pub struct LastChangesQuery<'w> {
     pub tips: &'w [ObjectId],
     /// Commits to leave out, together with their ancestors.
     pub known: &'w [ObjectId],
     pub files: Vec<File>,
-    /// Maximum number of commits to read.
     pub limit: u64,
 }
 
@@ -43,25 +38,20 @@ pub struct Wanted<'w> {
 pub struct LastChanges {
     /// Commit time of each found file, in seconds since 1970, and the index of its author in `authors`.
     pub found: HashMap<File, (i64, u32)>,
-    /// Authors, such as `Ada Lovelace <ada@example.org>`.
     pub authors: Vec<String>,
-    /// Number of commits that were read.
     pub commits: u64,
     /// Files that were not found, because the limit was reached, or because the commit that changed
     /// them is left out, unreadable, or missing as in a shallow clone.
     pub missing: Vec<File>,
-    /// The limit, if it was reached.
     pub limit_reached: Option<u64>,
     /// Some of the missing or unreadable commits.
     pub unreadable: Vec<ObjectId>,
 }
 
-/// Commit in the queue.
 struct Commit {
     id: ObjectId,
     tree: ObjectId,
     parents: Vec<ObjectId>,
-    /// Commit time, in seconds since 1970.
     seconds: i64,
     author: String,
 }
@@ -86,8 +76,7 @@ impl PartialEq for Commit {
 
 impl Eq for Commit {}
 
-/// State of a commit that was queued before.
-struct Met {
+struct VisitedCommit {
     tree: ObjectId,
     /// Whether it is one of the known commits or an ancestor of them.
     is_known: bool,
@@ -97,7 +86,7 @@ struct Met {
 /// Finds the last changes of the wanted files. Damaged objects count as missing.
 pub fn last_changes(
     trees: &mut Trees,
-    wanted: Wanted,
+    wanted: LastChangesQuery,
     report: &dyn Fn(u64),
 ) -> Result<LastChanges, GitError> {
     changes_in(trees, wanted, Vec::new(), report)
@@ -107,7 +96,7 @@ pub fn last_changes(
 /// changed. The duration depends on the number of new commits, not on that of files.
 pub(crate) fn new_changes(
     trees: &mut Trees,
-    wanted: Wanted,
+    wanted: LastChangesQuery,
     report: &dyn Fn(u64),
 ) -> Result<LastChanges, GitError> {
     let roots = wanted.tips.iter().map(|tip| trees.tree_of(tip)).collect::<Result<_, _>>()?;
@@ -116,16 +105,16 @@ pub(crate) fn new_changes(
 
 fn changes_in(
     trees: &mut Trees,
-    wanted: Wanted,
+    wanted: LastChangesQuery,
     roots: Vec<ObjectId>,
     report: &dyn Fn(u64),
 ) -> Result<LastChanges, GitError> {
     let mut walk = Walk {
         trees,
         roots,
-        is_straight: false,
+        is_linear: false,
         kept: HashMap::new(),
-        met: HashMap::new(),
+        visited: HashMap::new(),
         queue: BinaryHeap::new(),
         unknown: 0,
         files: HashMap::new(),
@@ -134,12 +123,12 @@ fn changes_in(
         changes: LastChanges::default(),
     };
     walk.want(wanted.files);
-    walk.is_straight = walk.leads_straight(wanted.tips, wanted.known)?;
+    walk.is_linear = walk.is_linear_history(wanted.tips, wanted.known)?;
     for id in wanted.known {
-        walk.meet(*id, true)?;
+        walk.visit(*id, true)?;
     }
     for id in wanted.tips {
-        walk.meet(*id, false)?;
+        walk.visit(*id, false)?;
     }
     walk.run(wanted.limit, report)?;
     let missing = walk.files.into_iter();
@@ -150,16 +139,15 @@ fn changes_in(
 
 struct Walk<'t, 'r, 'a> {
     trees: &'t mut Trees<'r, 'a>,
-    /// Trees whose files are all wanted if a commit changed them.
+    /// Root trees of the tips. Every changed file that is in one of them is recorded.
     roots: Vec<ObjectId>,
     /// Whether every commit between the tips and the known commits has one parent.
-    is_straight: bool,
+    is_linear: bool,
     kept: HashMap<ObjectId, Rc<Entries>>,
-    met: HashMap<ObjectId, Met>,
+    visited: HashMap<ObjectId, VisitedCommit>,
     queue: BinaryHeap<Commit>,
     /// Number of queued commits that are not known.
     unknown: u64,
-    /// Wanted contents by path.
     files: HashMap<Vec<u8>, Vec<ObjectId>>,
     /// Number of wanted files below each folder.
     folders: HashMap<Vec<u8>, usize>,
@@ -183,26 +171,30 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Queues a commit unless it was queued before. Returns whether it can be read.
-    fn meet(&mut self, id: ObjectId, is_known: bool) -> Result<bool, GitError> {
-        if let Slot::Occupied(mut met) = self.met.entry(id) {
-            let met = met.get_mut();
-            if is_known && !met.is_known {
-                met.is_known = true;
-                self.unknown -= u64::from(met.is_queued);
+    fn visit(&mut self, id: ObjectId, is_known: bool) -> Result<bool, GitError> {
+        if let Slot::Occupied(mut visited) = self.visited.entry(id) {
+            let visited = visited.get_mut();
+            if is_known && !visited.is_known {
+                visited.is_known = true;
+                self.unknown -= u64::from(visited.is_queued);
             }
             return Ok(true);
         }
         let Some(commit) = self.read(id)? else { return Ok(false) };
-        self.met.insert(id, Met { tree: commit.tree, is_known, is_queued: true });
+        self.visited.insert(id, VisitedCommit { tree: commit.tree, is_known, is_queued: true });
         self.unknown += u64::from(!is_known);
         self.queue.push(commit);
         Ok(true)
     }
 
-    /// Computes [`Self::is_straight`]. Otherwise the ancestors of known commits that are newer than
-    /// the tips would be read too. This happens with issues, which are read from the newest on and
-    /// committed with their times.
-    fn leads_straight(&mut self, tips: &[ObjectId], known: &[ObjectId]) -> Result<bool, GitError> {
+    /// If the history is linear, ancestors of known commits are skipped even if they are newer than
+    /// the tips. That happens with issues, which are read from the newest on and committed with
+    /// their own times.
+    fn is_linear_history(
+        &mut self,
+        tips: &[ObjectId],
+        known: &[ObjectId],
+    ) -> Result<bool, GitError> {
         if known.is_empty() {
             return Ok(false);
         }
@@ -218,7 +210,6 @@ impl Walk<'_, '_, '_> {
         Ok(true)
     }
 
-    /// Reads a commit; returns `None` if it is missing or damaged.
     fn read(&mut self, id: ObjectId) -> Result<Option<Commit>, GitError> {
         let Some((Kind::Commit, bytes)) = self.trees.object(&id)? else { return Ok(None) };
         let Ok(commit) = CommitRef::from_bytes(bytes, id.kind()) else { return Ok(None) };
@@ -233,20 +224,19 @@ impl Walk<'_, '_, '_> {
             && !(self.files.is_empty() && self.roots.is_empty())
             && let Some(commit) = self.queue.pop()
         {
-            let Some(met) = self.met.get_mut(&commit.id) else { continue };
-            met.is_queued = false;
-            let is_known = met.is_known;
+            let Some(visited) = self.visited.get_mut(&commit.id) else { continue };
+            visited.is_queued = false;
+            let is_known = visited.is_known;
             self.unknown -= u64::from(!is_known);
-            if is_known && self.is_straight {
+            if is_known && self.is_linear {
                 continue;
             }
             let mut parents_are_there = true;
             for parent in &commit.parents {
-                let is_there = self.meet(*parent, is_known)?;
+                let is_there = self.visit(*parent, is_known)?;
                 parents_are_there &= is_there;
                 let unreadable = &mut self.changes.unreadable;
-                if !is_there && unreadable.len() < NAMED_UNREADABLE && !unreadable.contains(parent)
-                {
+                if !is_there && unreadable.len() < MAX_UNREADABLE && !unreadable.contains(parent) {
                     unreadable.push(*parent);
                 }
             }
@@ -271,7 +261,8 @@ impl Walk<'_, '_, '_> {
 
     /// Finds the wanted files that a commit has and none of its parents.
     fn compare(&mut self, commit: &Commit) -> Result<(), GitError> {
-        let parents = commit.parents.iter().filter_map(|id| self.met.get(id)).map(|met| met.tree);
+        let parents =
+            commit.parents.iter().filter_map(|id| self.visited.get(id)).map(|visited| visited.tree);
         let mut folders = vec![(Vec::new(), commit.tree, parents.collect::<Vec<_>>())];
         while let Some((path, tree, parents)) = folders.pop() {
             if parents.contains(&tree) {
@@ -291,7 +282,7 @@ impl Walk<'_, '_, '_> {
                 continue;
             }
             for (name, entry) in entries.iter() {
-                let was = before.iter().filter_map(|entries| named(entries, name));
+                let was = before.iter().filter_map(|entries| find_entry(entries, name));
                 if was.clone().any(|was| was.same_content(entry)) {
                     continue;
                 }
@@ -316,7 +307,6 @@ impl Walk<'_, '_, '_> {
         Ok(())
     }
 
-    /// Removes a file from the wanted ones. Returns whether it was wanted.
     fn take(&mut self, path: &[u8], id: ObjectId) -> bool {
         let Some(ids) = self.files.get_mut(path) else { return false };
         let Some(at) = ids.iter().position(|other| *other == id) else { return false };
@@ -354,7 +344,7 @@ impl Walk<'_, '_, '_> {
             for name in path.split(|byte| *byte == b'/') {
                 let Some(folder) = at else { break };
                 let entries = self.entries(folder)?;
-                at = entries.and_then(|entries| Some(named(&entries, name)?.id));
+                at = entries.and_then(|entries| Some(find_entry(&entries, name)?.id));
             }
             if at == Some(*id) {
                 return Ok(true);
@@ -363,13 +353,12 @@ impl Walk<'_, '_, '_> {
         Ok(false)
     }
 
-    /// Returns the entries of a tree; `None` if it cannot be read.
     fn entries(&mut self, id: ObjectId) -> Result<Option<Rc<Entries>>, GitError> {
         if let Some(entries) = self.kept.get(&id) {
             return Ok(Some(Rc::clone(entries)));
         }
         let Some(entries) = self.trees.entries(&id)? else { return Ok(None) };
-        if self.kept.len() == KEPT_TREES {
+        if self.kept.len() == MAX_CACHED_TREES {
             self.kept.clear();
         }
         let entries = Rc::new(entries);

@@ -13,18 +13,15 @@ use gix::protocol::transport::client::blocking_io::http;
 use url::Url;
 
 use super::GitError;
+use super::address_guard::{self, Guard, Refused};
 use super::fetch::FetchContext;
-use super::reach::{self, Guard, Refused};
 
-/// Function that reads an environment variable.
 type Variables<'v> = &'v dyn Fn(&str) -> Option<OsString>;
 
-/// Settings for remotes below a URL.
 #[derive(Debug, Default, PartialEq)]
 struct Settings {
     /// Certificates that are trusted in addition to those of the system.
     certificates: Option<PathBuf>,
-    /// Folder with such certificates.
     certificate_folder: Option<PathBuf>,
     /// Replaces the proxies of the environment; an empty value means no proxy.
     proxy: Option<String>,
@@ -38,7 +35,7 @@ pub(super) fn options(
 ) -> Result<(http::Options, Refused), GitError> {
     let refused = Refused::default();
     if public_only && let Err(error) = AddressPolicy::public().check_host(url) {
-        return Err(reach::refused(url.to_string(), &error));
+        return Err(address_guard::refused(url.to_string(), &error));
     }
     let variables = |name: &str| std::env::var_os(name);
     let settings = Settings::of(url, &configuration(&variables), &variables);
@@ -213,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn the_section_that_fits_best_counts() {
+    fn the_best_matching_section_wins() {
         let text = "[http \"https://git.example/team\"]\nproxy = team\n\
                     [http \"https://*.example\"]\nproxy = any\n\
                     [http \"https://git.example\"]\nproxy = host\n\

@@ -11,7 +11,6 @@ use super::GitError;
 use super::bundle::Git;
 use super::mirror::Mirror;
 
-/// Current state of a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Document {
     pub branch: &'static str,
@@ -29,7 +28,6 @@ pub enum DocumentText {
     New(String),
     /// The text that the file of this name had until now.
     Of(String),
-    /// The document no longer exists.
     Gone,
 }
 
@@ -84,7 +82,7 @@ impl Git<'_> {
         }
         refs.head_branch = branches.first().map(|branch| full(branch));
         refs.head = refs.head_branch.as_ref().and_then(|branch| refs.refs.get(branch)).copied();
-        mirror.sync_but(&before)?;
+        mirror.sync_except(&before)?;
         mirror.write_refs(&refs)
     }
 }
@@ -116,7 +114,6 @@ fn change(stream: &mut String, document: &Document) {
     };
 }
 
-/// Quotes a path for `git fast-import`.
 fn quoted(path: &str) -> String {
     let plain: String = path.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     format!("\"{}\"", plain.replace('\\', "\\\\").replace('"', "\\\""))
@@ -155,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn documents_are_files_that_change_and_go() {
+    fn documents_are_added_renamed_and_deleted() {
         let folder = TempDir::new().unwrap();
         let mirror = Mirror::create(&folder.path().join("m"), Kind::Sha1).unwrap();
         let timeout = Duration::from_secs(60);

@@ -17,8 +17,7 @@ const PART_LINES: usize = 16 << 10;
 /// Width of a tab when lines are compared by their indentation, as in git.
 const TAB_WIDTH: u8 = 8;
 
-/// Line ranges of two texts that are compared with each other.
-type Part = (Range<usize>, Range<usize>);
+type RangePair = (Range<usize>, Range<usize>);
 
 /// Returns the differences in order, or `None` if the time ends first.
 pub(super) fn hunks(before: &[u8], after: &[u8], until: Instant) -> Option<Vec<Hunk>> {
@@ -39,7 +38,7 @@ pub(super) fn hunks(before: &[u8], after: &[u8], until: Instant) -> Option<Vec<H
             let mut found = compare(&input, &these);
             if these != rest {
                 // Differing lines at the end may match lines that follow.
-                leave_end(&mut these, &mut found);
+                trim_trailing_hunk(&mut these, &mut found);
             }
             hunks.extend(found);
             rest = (these.0.end..rest.0.end, these.1.end..rest.1.end);
@@ -49,7 +48,7 @@ pub(super) fn hunks(before: &[u8], after: &[u8], until: Instant) -> Option<Vec<H
 }
 
 /// Ends a part before the differing lines at its end, unless these are all of it.
-fn leave_end((before, after): &mut Part, found: &mut Vec<Hunk>) {
+fn trim_trailing_hunk((before, after): &mut RangePair, found: &mut Vec<Hunk>) {
     let reaches_end = |hunk: &Hunk| {
         hunk.before.end as usize == before.end && hunk.after.end as usize == after.end
     };
@@ -63,7 +62,7 @@ fn leave_end((before, after): &mut Part, found: &mut Vec<Hunk>) {
     }
 }
 
-fn compare(input: &InternedInput<&[u8]>, (before, after): &Part) -> Vec<Hunk> {
+fn compare(input: &InternedInput<&[u8]>, (before, after): &RangePair) -> Vec<Hunk> {
     let (old, new) = (&input.before[before.clone()], &input.after[after.clone()]);
     if old == new {
         return Vec::new();
@@ -95,14 +94,13 @@ fn indentation(lines: &Interner<&[u8]>) -> IndentHeuristic<impl Fn(Token) -> Ind
     })
 }
 
-/// Splits large texts at lines that occur once in both.
-fn parts(input: &InternedInput<&[u8]>) -> Vec<Part> {
+fn parts(input: &InternedInput<&[u8]>) -> Vec<RangePair> {
     let (before, after) = (&input.before, &input.after);
     let mut parts = Vec::new();
     let mut start = (0, 0);
     if before.len().max(after.len()) > PART_LINES {
         let mut last = (0, 0);
-        for line in common_order(input) {
+        for line in common_unique_lines(input) {
             let is_large =
                 |(old, new): (usize, usize)| (old - start.0).max(new - start.1) > PART_LINES;
             if is_large(line) && last != start {
@@ -122,7 +120,7 @@ fn parts(input: &InternedInput<&[u8]>) -> Vec<Part> {
 }
 
 /// Returns the positions of lines that occur once in each text, as many as have the same order in both.
-fn common_order(input: &InternedInput<&[u8]>) -> Vec<(usize, usize)> {
+fn common_unique_lines(input: &InternedInput<&[u8]>) -> Vec<(usize, usize)> {
     const NONE: u32 = u32::MAX;
     const MANY: u32 = u32::MAX - 1;
     let places = |lines: &[Token]| {
@@ -199,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_are_all_there_often_are_compared_too() {
+    fn texts_without_unique_lines_are_compared() {
         let count = 2 * PART_LINES;
         let mut state = 1u64;
         let before = text((0..count).map(|_| {
@@ -212,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comparison_ends_with_its_time() {
+    fn a_comparison_stops_at_its_deadline() {
         let (before, after) = (text(0..10), text(5..15));
         assert_eq!(hunks(&before, &after, Instant::now()), None);
     }

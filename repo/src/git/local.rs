@@ -59,7 +59,6 @@ impl SourceFiles {
 type Files = BTreeMap<PathBuf, (PathBuf, u64)>;
 
 impl LocalSource {
-    /// Opens the repository at `path` and reads its refs.
     pub(crate) fn open(path: &Path) -> Result<Self, GitError> {
         let location = path.display().to_string();
         let failed = |error: gix::Error| refused(path, &error);
@@ -106,7 +105,7 @@ impl LocalSource {
         context: &FetchContext<'_>,
     ) -> Result<SourceFiles, GitError> {
         let mut copied =
-            Copy { source: self, target: mirror.objects_path(), context, done: 0, total: 0 };
+            Copier { source: self, target: mirror.objects_path(), context, done: 0, total: 0 };
         // Repacking the source moves objects to other files. Repeat until nothing has moved.
         let mut files = self.files()?;
         for _ in 0..MAX_ROUNDS {
@@ -136,7 +135,6 @@ impl LocalSource {
     }
 }
 
-/// Returns the error for a repository that cannot be opened.
 fn refused(path: &Path, error: &gix::Error) -> GitError {
     let (location, detail) = (path.display().to_string(), describe(error));
     if is_denied(error) {
@@ -290,7 +288,7 @@ fn is_object_name(name: &str) -> bool {
     (name.len() == 38 || name.len() == 62) && name.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-struct Copy<'a> {
+struct Copier<'a> {
     source: &'a LocalSource,
     target: PathBuf,
     context: &'a FetchContext<'a>,
@@ -298,7 +296,7 @@ struct Copy<'a> {
     total: u64,
 }
 
-impl Copy<'_> {
+impl Copier<'_> {
     fn run(&mut self, files: &Files) -> Result<(), GitError> {
         let missing: Vec<_> =
             files.iter().filter(|(relative, (_, size))| !self.has(relative, *size)).collect();

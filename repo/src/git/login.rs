@@ -13,24 +13,20 @@ use super::url::RemoteUrl;
 /// instead, which git must not send.
 const BITBUCKET_API_TOKEN: &str = "x-bitbucket-api-token-auth";
 
-/// Remote with its credential and address restriction.
 #[derive(Clone, Copy, Debug)]
 pub struct Remote<'a> {
     pub url: &'a RemoteUrl,
     /// Credential for the case that the host asks for one.
     pub login: Option<&'a Login>,
-    /// Whether the host must have a public IP address.
     pub public_only: bool,
 }
 
 impl<'a> Remote<'a> {
-    /// Creates a remote without a credential and without an address restriction.
     pub fn new(url: &'a RemoteUrl) -> Self {
         Self { url, login: None, public_only: false }
     }
 }
 
-/// Parts of a URL that determine its credential.
 #[derive(Clone, Debug)]
 pub(crate) struct Address {
     protocol: Protocol,
@@ -85,7 +81,6 @@ pub(super) fn answer(remote: &Remote<'_>, action: Action) -> Option<Outcome> {
     })
 }
 
-/// Suggests what to do if a host asks for a login or refuses the credential.
 pub(super) fn advice(remote: &Remote<'_>) -> String {
     match remote.login {
         Some(Login { secret: LoginSecret::Withheld { reason }, .. }) => reason.clone(),
@@ -141,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_credential_is_for_its_host_alone() {
+    fn a_credential_is_sent_only_to_its_host() {
         let url = RemoteUrl::Http(Url::parse("https://git.example/acme/app").unwrap());
         let password = Secret::new("hunter2");
         let secret = LoginSecret::Basic { user: "me".to_owned(), password };

@@ -11,10 +11,10 @@ use memmap2::{Mmap, UncheckedAdvice};
 use super::GitError;
 
 /// Bytes that the system maps around each read (`fault_around_bytes` on Linux).
-const AROUND: u64 = 64 << 10;
+const FAULT_AROUND_BYTES: u64 = 64 << 10;
 /// Mapped bytes after which the pages of a pack are released. They stay in the page cache, so
 /// reading them again costs a page fault, but no disk access.
-const GIVE_BACK_AFTER: u64 = 64 << 20;
+const RELEASE_AFTER_BYTES: u64 = 64 << 20;
 
 /// Read-only mapping of a pack, which its clones share.
 ///
@@ -27,7 +27,6 @@ struct Mapped {
     map: Mmap,
     /// Approximate number of bytes that were mapped.
     read: AtomicU64,
-    /// End of the last read.
     end: AtomicU64,
 }
 
@@ -39,13 +38,17 @@ impl Mapping {
         Ok(Self(Arc::new(Mapped { map, read: AtomicU64::new(0), end: AtomicU64::new(0) })))
     }
 
-    /// Counts a read, and releases all pages after [`GIVE_BACK_AFTER`] bytes.
+    /// Counts a read, and releases all pages after [`RELEASE_AFTER_BYTES`] bytes.
     pub(crate) fn count(&self, offset: u64, bytes: u64) {
         // Sequential reads share pages with the previous read; a jump maps new ones.
         let last = self.0.end.swap(offset + bytes, Ordering::Relaxed);
-        let bytes = if offset.abs_diff(last) < AROUND { bytes } else { bytes.max(AROUND) };
+        let bytes = if offset.abs_diff(last) < FAULT_AROUND_BYTES {
+            bytes
+        } else {
+            bytes.max(FAULT_AROUND_BYTES)
+        };
         let before = self.0.read.fetch_add(bytes, Ordering::Relaxed);
-        if before / GIVE_BACK_AFTER != (before + bytes) / GIVE_BACK_AFTER {
+        if before / RELEASE_AFTER_BYTES != (before + bytes) / RELEASE_AFTER_BYTES {
             // SAFETY: the mapping is shared and read-only, so its pages come back from the file
             // with the same bytes. A failure costs memory and nothing else.
             let _ = unsafe { self.0.map.unchecked_advise(UncheckedAdvice::DontNeed) };

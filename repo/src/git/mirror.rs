@@ -21,7 +21,6 @@ pub struct Mirror {
 }
 
 impl Mirror {
-    /// Creates an empty mirror in a new folder.
     pub fn create(path: &Path, hash: HashKind) -> Result<Self, GitError> {
         for folder in ["objects/pack", "objects/info", "refs"] {
             let folder = path.join(folder);
@@ -56,13 +55,12 @@ impl Mirror {
         Ok((mirror, RefSnapshot::parse(&read("packed-refs")?, &read("HEAD")?)))
     }
 
-    /// Syncs all packs to disk.
     pub(crate) fn sync(&self) -> Result<(), GitError> {
-        self.sync_but(&BTreeSet::new())
+        self.sync_except(&BTreeSet::new())
     }
 
     /// Syncs new packs to disk. Files in `before` are skipped if they are older than the refs.
-    pub(crate) fn sync_but(&self, before: &BTreeSet<PathBuf>) -> Result<(), GitError> {
+    pub(crate) fn sync_except(&self, before: &BTreeSet<PathBuf>) -> Result<(), GitError> {
         let modified = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
         let refs = modified(&self.path.join("packed-refs"));
         for path in self.pack_files()? {
@@ -77,12 +75,10 @@ impl Mirror {
         sync_folder(&self.path)
     }
 
-    /// Lists the files of packs and their indexes.
     pub(crate) fn pack_files(&self) -> Result<BTreeSet<PathBuf>, GitError> {
         files_in(&self.objects_path().join("pack"))
     }
 
-    /// Opens the mirror in a folder; returns `None` if there is none.
     pub fn open(path: &Path) -> Result<Option<Self>, GitError> {
         let config = path.join("config");
         let text = match fs::read_to_string(&config) {
@@ -151,7 +147,6 @@ impl Mirror {
         Ok(())
     }
 
-    /// Removes leftovers of interrupted fetches.
     pub fn remove_leftovers(&self) -> Result<(), GitError> {
         for path in self.pack_files()? {
             let extension = path.extension().and_then(|extension| extension.to_str());

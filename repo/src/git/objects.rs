@@ -41,13 +41,12 @@ pub struct ObjectDb {
     hash: HashKind,
     packs: Vec<Pack>,
     loose: loose::Store,
-    /// Packs that could not be opened, with the reason.
     damaged: Vec<(PathBuf, String)>,
     cache_bytes: usize,
 }
 
 #[derive(Clone, Copy)]
-struct Place {
+struct PackPosition {
     pack: usize,
     offset: u64,
 }
@@ -97,7 +96,6 @@ impl ObjectDb {
         self.hash
     }
 
-    /// Returns the packs that cannot be read, with the reason.
     pub fn damaged(&self) -> &[(PathBuf, String)] {
         &self.damaged
     }
@@ -106,7 +104,6 @@ impl ObjectDb {
         self.packs.len()
     }
 
-    /// Returns a reader for one thread.
     pub fn reader(&self) -> ObjectReader<'_> {
         ObjectReader {
             db: self,
@@ -130,17 +127,16 @@ impl ObjectDb {
     }
 
     /// Searches pack `first` before the others.
-    fn find(&self, id: &oid, first: usize) -> Option<Place> {
+    fn find(&self, id: &oid, first: usize) -> Option<PackPosition> {
         let order = (first..self.packs.len()).chain(0..first.min(self.packs.len()));
         order.into_iter().find_map(|number| {
             let index = &self.packs[number].index;
             let entry = index.lookup(id)?;
-            Some(Place { pack: number, offset: index.pack_offset_at_index(entry) })
+            Some(PackPosition { pack: number, offset: index.pack_offset_at_index(entry) })
         })
     }
 }
 
-/// Lists the indexes of the packs in an objects folder.
 pub(super) fn indexes(objects: &Path) -> Result<BTreeSet<PathBuf>, GitError> {
     let mut files = files_in(&objects.join("pack"))?;
     files.retain(|path| path.extension().is_some_and(|extension| extension == "idx"));
@@ -158,7 +154,6 @@ fn open_pack(index_path: &Path, hash: HashKind, number: usize) -> Result<Pack, S
     Ok(Pack { index, data, mapping })
 }
 
-/// Reads objects in one thread.
 pub struct ObjectReader<'a> {
     db: &'a ObjectDb,
     inflate: Inflate,
@@ -183,7 +178,6 @@ impl ObjectReader<'_> {
         }
     }
 
-    /// Returns the object's kind and size from its header.
     pub fn header(&mut self, id: &oid) -> Result<(Kind, u64), ReadError> {
         let Some(place) = self.db.find(id, self.last) else {
             return match self.db.loose.try_header(id) {
@@ -202,7 +196,7 @@ impl ObjectReader<'_> {
 
     fn read_packed(
         &mut self,
-        place: Place,
+        place: PackPosition,
         limit: u64,
         into: &mut Vec<u8>,
     ) -> Result<Kind, ReadError> {

@@ -23,9 +23,8 @@ const MAX_PACKS: usize = 50;
 /// Number of objects from which a pack is large and stays as it is. Even repositories with millions
 /// of documents have few such packs.
 const LARGE: u64 = 500_000;
-/// Folder in a mirror for the joined pack.
 const JOINED: &str = "joined";
-/// File in that folder with the names of the joined pack and of those that it replaces. It is written last.
+/// File in [`JOINED`] with the names of the joined pack and of those that it replaces. It is written last.
 const NAMES: &str = "names";
 
 impl Git<'_> {
@@ -194,7 +193,6 @@ mod tests {
         git().import(mirror, &["issues"], &[document]).unwrap();
     }
 
-    /// Returns a mirror with too many packs.
     fn changed(folder: &TempDir) -> Mirror {
         let mirror = Mirror::create(&folder.path().join("mirror"), HashKind::Sha1).unwrap();
         (0..=MAX_PACKS).for_each(|number| change(&mirror, number));
@@ -317,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_opens_packs_while_they_are_replaced_finds_all_objects() {
+    fn readers_find_all_objects_while_packs_are_replaced() {
         let folder = TempDir::new().unwrap();
         let mirror = changed(&folder);
         git().join_packs(&mirror).unwrap();

@@ -37,7 +37,7 @@ mod tests {
     use super::{decode, encode};
 
     #[test]
-    fn what_is_encoded_is_decoded() {
+    fn encoding_round_trips() {
         for path in ["/a/b.git", "/My Project/größe", "/100%/a#b?c", "/%41", "/a+b@c"] {
             assert_eq!(decode(&encode(path)), path.as_bytes());
         }
@@ -45,7 +45,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_code_stays() {
+    fn invalid_escapes_are_kept() {
         for text in ["%", "%4", "%zz", "%00", "a%", "%+1"] {
             assert_eq!(decode(text), text.as_bytes());
         }

@@ -45,7 +45,6 @@ pub(crate) fn place(url: &str) -> Option<String> {
     (!path.is_empty()).then(|| format!("{host}{colon}{port}/{path}"))
 }
 
-/// Removes the port from a [`place`].
 pub(crate) fn without_port(place: &str) -> String {
     let (authority, path) = place.split_once('/').unwrap_or((place, ""));
     let host = match authority.rsplit_once(':') {

@@ -42,7 +42,6 @@ impl Counters {
         self.bytes.done()
     }
 
-    /// Returns a number that grows with any activity.
     pub(crate) fn activity(&self) -> u64 {
         self.bytes.done() + self.objects.done() + self.resolved.done()
     }

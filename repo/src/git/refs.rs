@@ -24,8 +24,7 @@ pub struct RefSnapshot {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Selected {
-    /// Name in the index.
+pub struct SelectedRevision {
     pub name: String,
     /// A commit or a tag object.
     pub target: ObjectId,
@@ -49,7 +48,7 @@ impl RefSnapshot {
     /// Returns the branches and tags that `globs` select, by name. Without globs, that is the
     /// default branch. The name of a tag begins with `tags/` if a selected branch has the same
     /// name.
-    pub fn select(&self, globs: &[String]) -> Vec<Selected> {
+    pub fn select(&self, globs: &[String]) -> Vec<SelectedRevision> {
         let mut names: BTreeMap<String, ObjectId> = BTreeMap::new();
         let selector = Selector::new(globs);
         if let Some(head) = self.head
@@ -77,10 +76,9 @@ impl RefSnapshot {
                 names.insert(short, *target);
             }
         }
-        names.into_iter().map(|(name, target)| Selected { name, target }).collect()
+        names.into_iter().map(|(name, target)| SelectedRevision { name, target }).collect()
     }
 
-    /// Formats the refs as a `packed-refs` file.
     pub(crate) fn packed(&self) -> Vec<u8> {
         let mut text = b"# pack-refs with: sorted \n".to_vec();
         let own = self.head.map(|head| (BString::from(HEAD_REF), head));
@@ -97,7 +95,6 @@ impl RefSnapshot {
         text
     }
 
-    /// Parses the output of [`RefSnapshot::packed`] and a `HEAD` file.
     pub(crate) fn parse(packed: &[u8], head: &[u8]) -> Self {
         let mut snapshot = Self::default();
         let lines =
@@ -142,7 +139,6 @@ impl<'g> Selector<'g> {
         last.is_some_and(|(wanted, _)| *wanted)
     }
 
-    /// Whether the default branch is selected regardless of its name.
     pub fn wants_head(&self) -> bool {
         self.globs.is_empty() || self.decide(|glob| glob == "HEAD")
     }
@@ -214,7 +210,6 @@ fn matches_glob(glob: &str, name: &BStr) -> bool {
     gix::glob::wildmatch(glob.into(), name, gix::glob::wildmatch::Mode::empty())
 }
 
-/// Checks a glob as typed. The error says what is wrong with it.
 pub fn check_glob(glob: &str) -> Result<(), &'static str> {
     let pattern = glob.strip_prefix('!').unwrap_or(glob);
     if pattern.is_empty() {

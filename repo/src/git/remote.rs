@@ -15,30 +15,27 @@ use gix::protocol::transport::client::blocking_io::http;
 use gix::remote::fetch::{RefMap, Tags};
 
 use super::GitError;
-use super::address::SshUrl;
-use super::agent::Agent;
+use super::address_guard;
 use super::error::describe;
 use super::fetch::FetchContext;
 use super::login::{self, Remote};
 use super::mirror::Mirror;
 use super::progress::{Counters, Meter};
-use super::reach;
 use super::refs::{RefSnapshot, Selector};
-use super::ssh::{Killer, Ssh};
+use super::ssh::{KillHandle, Ssh};
+use super::ssh_agent::Agent;
+use super::ssh_url::SshUrl;
 use super::url::RemoteUrl;
 
-/// Interval at which a fetch is checked for progress and cancellation.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// gix requires a URL in addition to an existing connection, but does not use it. Some valid ssh
 /// addresses are invalid for gix.
 const CONNECTED: &str = "ssh://host/repository";
 
-/// Result of a request to a remote.
 pub(crate) enum Received {
     /// Refs of the remote. If objects were requested, the mirror has them.
     Refs(RefSnapshot),
-    /// The remote has another object format than the mirror.
     OtherFormat(HashKind),
 }
 
@@ -61,20 +58,18 @@ pub(crate) fn list(
     mirror: &Mirror,
     context: &FetchContext<'_>,
 ) -> Result<RefSnapshot, GitError> {
-    look(remote, mirror, &["*", "tags/*"].map(str::to_owned), context)?.refs(context)
+    list_selected(remote, mirror, &["*", "tags/*"].map(str::to_owned), context)?.refs(context)
 }
 
-/// Checks that a remote answers.
 pub(crate) fn check(
     remote: &Remote<'_>,
     mirror: &Mirror,
     context: &FetchContext<'_>,
 ) -> Result<(), GitError> {
-    look(remote, mirror, &["*", "tags/*"].map(str::to_owned), context).map(drop)
+    list_selected(remote, mirror, &["*", "tags/*"].map(str::to_owned), context).map(drop)
 }
 
-/// Requests the refs that `globs` select, without their objects.
-pub(crate) fn look(
+pub(crate) fn list_selected(
     remote: &Remote<'_>,
     mirror: &Mirror,
     globs: &[String],
@@ -93,7 +88,6 @@ pub(crate) fn receive(
     exchange(remote, mirror, (globs, true), context)
 }
 
-/// Requests the refs that `globs` select, and optionally their objects.
 fn exchange(
     remote: &Remote<'_>,
     mirror: &Mirror,
@@ -110,7 +104,7 @@ fn exchange(
             let fetch = Fetch { url, location, remote, mirror, globs, with_objects, context };
             let fetched = fetch.run(transport, Box::new(options), None);
             fetched.map_err(|failure| match refused.get() {
-                Some(refused) => reach::refused(failure.location, refused),
+                Some(refused) => address_guard::refused(failure.location, refused),
                 None => failure.classify("", remote),
             })
         }
@@ -133,7 +127,7 @@ fn over_ssh(
     context: &FetchContext<'_>,
 ) -> Result<Received, GitError> {
     let mut options = match remote.public_only {
-        true => reach::ssh_options(address, context)?,
+        true => address_guard::ssh_options(address, context)?,
         false => Vec::new(),
     };
     // The agent must run until the fetch ends.
@@ -154,8 +148,8 @@ fn over_ssh(
             Ok(received)
         }
         Err(failure) => {
-            let complaint = ssh.finish();
-            Err(failure.classify(&complaint, remote))
+            let stderr_text = ssh.finish();
+            Err(failure.classify(&stderr_text, remote))
         }
     }
 }
@@ -168,9 +162,7 @@ fn parse(location: &str) -> Result<gix::Url, GitError> {
 }
 
 struct Fetch<'a> {
-    /// URL for gix.
     url: String,
-    /// URL for errors.
     location: String,
     remote: &'a Remote<'a>,
     mirror: &'a Mirror,
@@ -179,10 +171,9 @@ struct Fetch<'a> {
     context: &'a FetchContext<'a>,
 }
 
-/// Failed fetch whose cause is not yet classified.
 struct Failure {
     location: String,
-    /// Set if the watch ended the fetch.
+    /// Set if the watchdog ended the fetch.
     ended: Option<GitError>,
     error: gix::Error,
     /// Whether the remote had answered like a git server.
@@ -194,9 +185,9 @@ impl Fetch<'_> {
         &self,
         transport: T,
         options: Box<dyn std::any::Any>,
-        killer: Option<Killer>,
+        killer: Option<KillHandle>,
     ) -> Result<Received, Failure> {
-        let watch = Watch::default();
+        let watch = Watchdog::default();
         let connected = AtomicBool::new(false);
         let result = thread::scope(|scope| {
             let watcher = scope.spawn(|| watch.run(self.context, killer));
@@ -217,7 +208,7 @@ impl Fetch<'_> {
         &self,
         transport: T,
         options: Box<dyn std::any::Any>,
-        watch: &Watch,
+        watch: &Watchdog,
         connected: &AtomicBool,
     ) -> Result<Received, gix::Error> {
         let open = gix::open::Options::isolated().with(gix::sec::Trust::Full);
@@ -247,7 +238,6 @@ impl Fetch<'_> {
     }
 }
 
-/// Returns HEAD and the selected refs.
 fn snapshot(map: &RefMap) -> RefSnapshot {
     let mut refs = RefSnapshot::default();
     for reference in &map.remote_refs {
@@ -274,20 +264,19 @@ fn snapshot(map: &RefMap) -> RefSnapshot {
     refs
 }
 
-/// Watches a fetch from another thread, and ends it if necessary.
 #[derive(Default)]
-struct Watch {
+struct Watchdog {
     counters: Arc<Counters>,
     interrupt: AtomicBool,
     finished: AtomicBool,
     ended: OnceLock<GitError>,
 }
 
-impl Watch {
-    fn run(&self, context: &FetchContext<'_>, killer: Option<Killer>) {
+impl Watchdog {
+    fn run(&self, context: &FetchContext<'_>, killer: Option<KillHandle>) {
         let mut last = (0, std::time::Instant::now());
         while !self.finished.load(Ordering::Acquire) {
-            thread::park_timeout(LOOK_EVERY);
+            thread::park_timeout(CHECK_INTERVAL);
             let activity = self.counters.activity();
             if activity != last.0 {
                 last = (activity, std::time::Instant::now());
@@ -295,11 +284,11 @@ impl Watch {
             }
             let stalled = last.1.elapsed() > context.config.stall_timeout;
             let end = context.check(self.counters.bytes()).err().or_else(|| {
-                // Nothing else notices a stalled ssh connection; http has its own timeout.
+                // Only ssh needs this; http has its own timeout.
                 (stalled && killer.is_some()).then(|| context.stalled())
             });
             if let Some(end) = end {
-                // The cell is still empty, as the watch ends here.
+                // Only this thread sets the cell, and only once.
                 let _ = self.ended.set(end);
                 self.interrupt.store(true, Ordering::Release);
                 if let Some(killer) = &killer {
@@ -312,8 +301,7 @@ impl Watch {
 }
 
 impl Failure {
-    /// Determines the cause from the chain of errors and the output of ssh.
-    fn classify(self, complaint: &str, remote: &Remote<'_>) -> GitError {
+    fn classify(self, stderr_text: &str, remote: &Remote<'_>) -> GitError {
         if let Some(ended) = self.ended {
             return ended;
         }
@@ -327,12 +315,12 @@ impl Failure {
         }
         let chain: Vec<String> = self.error.iter_errors().map(ToString::to_string).collect();
         let detail =
-            if complaint.is_empty() { describe(&self.error) } else { complaint.to_owned() };
-        // More text follows.
+            if stderr_text.is_empty() { describe(&self.error) } else { stderr_text.to_owned() };
+        // More text is appended below.
         let detail = detail.trim_end_matches('.').to_owned();
-        let said = |words: &[&str]| {
-            let complaint = complaint.to_ascii_lowercase();
-            words.iter().any(|word| complaint.contains(word))
+        let stderr_has = |words: &[&str]| {
+            let stderr_text = stderr_text.to_ascii_lowercase();
+            words.iter().any(|word| stderr_text.contains(word))
         };
         let status =
             |code: &str| chain.iter().any(|error| error.contains(&format!("status {code}")));
@@ -340,7 +328,7 @@ impl Failure {
             matches!(login.secret, LoginSecret::SshKey { known_hosts: Some(_), .. })
         });
         if let Some(Login { prefix, .. }) = pinned
-            && said(&["host key verification failed"])
+            && stderr_has(&["host key verification failed"])
         {
             let detail = format!(
                 "the host has none of the keys that the credential {prefix} names; if it has new ones, replace them: \
@@ -348,14 +336,14 @@ impl Failure {
             );
             return GitError::AuthenticationRequired { location, detail };
         }
-        if said(&["host key verification failed"]) {
+        if stderr_has(&["host key verification failed"]) {
             let detail = format!(
                 "{detail}; add the host's key to ~/.ssh/known_hosts of the user that runs the server, or to the \
                  credential (--known-hosts)"
             );
             return GitError::AuthenticationRequired { location, detail };
         }
-        if said(&["permission denied"]) {
+        if stderr_has(&["permission denied"]) {
             let detail = format!("{detail}; {}", login::advice(remote));
             return GitError::AuthenticationRequired { location, detail };
         }
@@ -373,7 +361,7 @@ impl Failure {
         }
         if status("404")
             || status("410")
-            || said(&["does not appear to be a git repository", "repository not found"])
+            || stderr_has(&["does not appear to be a git repository", "repository not found"])
         {
             // Many hosts answer like this for private repositories.
             let detail = match remote.login {
@@ -396,10 +384,10 @@ impl Failure {
         }
         let unreachable = ["resolve hostname", "refused", "timed out", "unreachable", "no route"];
         let is_cut = chain.iter().any(|error| error.contains("connection closed before message"));
-        if self.error.is_retryable() || network(&self.error) || is_cut || said(&unreachable) {
+        if self.error.is_retryable() || network(&self.error) || is_cut || stderr_has(&unreachable) {
             return GitError::HostUnreachable { location, detail };
         }
-        if !complaint.is_empty() {
+        if !stderr_text.is_empty() {
             return GitError::Fetch { location, detail };
         }
         GitError::NotARepository { location, detail }

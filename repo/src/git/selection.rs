@@ -9,15 +9,14 @@ use gix::objs::{CommitRef, Kind, TagRefIter};
 
 use super::GitError;
 use super::objects::{ObjectDb, ObjectReader};
-use super::refs::{DETACHED_HEAD, HEADS, RefSnapshot, Selected, Selector, TAGS};
+use super::refs::{DETACHED_HEAD, HEADS, RefSnapshot, SelectedRevision, Selector, TAGS};
 
 /// Usual names of default branches, the most common first.
 const USUAL_BRANCHES: [&str; 2] = ["refs/heads/main", "refs/heads/master"];
 /// Minimum similarity, from 0 to 1, of a suggested name.
-const SIMILAR: f64 = 0.7;
+const MIN_SIMILARITY: f64 = 0.7;
 /// Maximum size of a commit or tag that is read for its date, in bytes.
 const MAX_COMMIT: u64 = 1 << 20;
-/// Maximum number of tags that point to one another before a commit.
 const MAX_TAG_DEPTH: usize = 16;
 
 /// Whether the list of all branches and tags is needed, because HEAD has no commit or none of the
@@ -93,7 +92,7 @@ fn unmatched(glob: &str, refs: &RefSnapshot) -> String {
         let last = candidate.strip_prefix("tags/").unwrap_or(&candidate);
         (strsim::jaro_winkler(name, last), candidate)
     };
-    let nearest = refs.refs.keys().map(similarity).filter(|(score, _)| *score >= SIMILAR);
+    let nearest = refs.refs.keys().map(similarity).filter(|(score, _)| *score >= MIN_SIMILARITY);
     let nearest = nearest.max_by(|a, b| a.0.total_cmp(&b.0).then_with(|| b.1.cmp(&a.1)));
     let hint = nearest.map(|(_, name)| format!("; did you mean {name:?}?")).unwrap_or_default();
     format!("no {kind} matches {glob:?}{hint}")
@@ -113,9 +112,9 @@ fn short(name: &BString) -> String {
 pub(crate) fn newest(
     refs: &RefSnapshot,
     objects: &ObjectDb,
-    mut selected: Vec<Selected>,
+    mut selected: Vec<SelectedRevision>,
     most: usize,
-) -> Vec<Selected> {
+) -> Vec<SelectedRevision> {
     let default = refs.default_branch().unwrap_or_else(|| DETACHED_HEAD.to_owned());
     let mut reader = objects.reader();
     selected.sort_by_cached_key(|revision| {
@@ -198,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn exclusions_alone_mean_all_other_branches() {
+    fn only_exclusions_select_all_other_branches() {
         let all = || refs("main", &["heads/main", "heads/wip/1", "heads/x", "tags/v1"]);
         assert_eq!(checked(all(), &["!wip/*"]).unwrap().0, ["main", "x"]);
         assert_eq!(checked(all(), &["!HEAD", "!x"]).unwrap().0, ["wip/1"]);

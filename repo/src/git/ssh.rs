@@ -5,41 +5,40 @@ use std::io::Read;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::Arc;
-use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
 
 use gix::protocol::transport::Protocol;
 use gix::protocol::transport::client::git::ConnectMode;
 use gix::protocol::transport::client::git::blocking_io::Connection;
+use parking_lot::Mutex;
 
 use super::GitError;
-use super::address::SshUrl;
+use super::ssh_url::SshUrl;
 use crate::config::GitConfig;
 
 /// Variables that `ssh` needs to find keys, an agent and Kerberos tickets.
 const KEPT_VARIABLES: [&str; 8] =
     ["HOME", "PATH", "USER", "LOGNAME", "SSH_AUTH_SOCK", "LANG", "KRB5CCNAME", "KRB5_CONFIG"];
-/// Number of bytes that are kept of standard error.
-const MAX_COMPLAINT: usize = 4096;
+const MAX_OUTPUT_BYTES: usize = 4096;
 
 /// Maximum wait for the end of standard error. Processes that `ssh` leaves running may keep the pipe open.
-const COMPLAINT_WAIT: Duration = Duration::from_secs(1);
+const STDERR_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) struct Ssh {
     child: Child,
-    complaint: Receiver<String>,
-    killer: Killer,
+    stderr_text: Receiver<String>,
+    killer: KillHandle,
 }
 
 /// Kills the program's process group, also from another thread.
 #[derive(Clone)]
-pub(crate) struct Killer(Arc<Mutex<Option<i32>>>);
+pub(crate) struct KillHandle(Arc<Mutex<Option<i32>>>);
 
-impl Killer {
+impl KillHandle {
     /// Sends SIGKILL to the process group at most once, and never after the program was waited for.
     pub(crate) fn kill(&self) {
-        let mut group = self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
+        let mut group = self.0.lock();
         if let Some(group) = group.take() {
             // SAFETY: a plain system call; the group was made for this child and is not reaped.
             unsafe { libc::kill(-group, libc::SIGKILL) };
@@ -47,12 +46,11 @@ impl Killer {
     }
 
     fn forget(&self) {
-        self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).take();
+        self.0.lock().take();
     }
 }
 
 impl Ssh {
-    /// Starts `git-upload-pack` on the remote, with additional options of `ssh`.
     pub(crate) fn start(
         url: &SshUrl,
         config: &GitConfig,
@@ -73,7 +71,7 @@ impl Ssh {
             .process_group(0);
         let mut child =
             command.spawn().map_err(GitError::io("cannot start", &config.ssh_program))?;
-        let killer = Killer(Arc::new(Mutex::new(i32::try_from(child.id()).ok())));
+        let killer = KillHandle(Arc::new(Mutex::new(i32::try_from(child.id()).ok())));
         let (Some(stdin), Some(stdout), Some(stderr)) =
             (child.stdin.take(), child.stdout.take(), child.stderr.take())
         else {
@@ -82,11 +80,11 @@ impl Ssh {
                 std::io::ErrorKind::BrokenPipe.into(),
             ));
         };
-        let (sender, complaint) = sync_channel(1);
+        let (sender, stderr_text) = sync_channel(1);
         std::thread::Builder::new()
             .name("ssh-stderr".to_owned())
             // The receiver may be gone.
-            .spawn(move || drop(sender.send(read_complaint(stderr))))
+            .spawn(move || drop(sender.send(read_stderr(stderr))))
             .map_err(GitError::io("cannot start a thread for", &config.ssh_program))?;
         let connection = Connection::new(
             stdout,
@@ -98,10 +96,10 @@ impl Ssh {
             false,
         )
         .custom_url(Some(url.to_string().into()));
-        Ok((Self { child, complaint, killer }, connection))
+        Ok((Self { child, stderr_text, killer }, connection))
     }
 
-    pub(crate) fn killer(&self) -> Killer {
+    pub(crate) fn killer(&self) -> KillHandle {
         self.killer.clone()
     }
 
@@ -111,7 +109,7 @@ impl Ssh {
         // After a kill, this only collects the exit status.
         let _ = self.child.wait();
         self.killer.forget();
-        self.complaint.recv_timeout(COMPLAINT_WAIT).unwrap_or_default()
+        self.stderr_text.recv_timeout(STDERR_TIMEOUT).unwrap_or_default()
     }
 }
 
@@ -152,11 +150,11 @@ fn arguments(url: &SshUrl, config: &GitConfig, more: &[String]) -> Vec<String> {
     arguments
 }
 
-fn read_complaint(mut stderr: impl Read) -> String {
+fn read_stderr(mut stderr: impl Read) -> String {
     let mut kept = Vec::new();
     let mut buffer = [0; 1024];
     while let Ok(read @ 1..) = stderr.read(&mut buffer) {
-        let room = MAX_COMPLAINT.saturating_sub(kept.len());
+        let room = MAX_OUTPUT_BYTES.saturating_sub(kept.len());
         kept.extend_from_slice(&buffer[..read.min(room)]);
     }
     let text = String::from_utf8_lossy(&kept);

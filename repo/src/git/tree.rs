@@ -11,11 +11,8 @@ use gix::objs::{CommitRefIter, Kind, TagRefIter, TreeRefIter};
 use super::GitError;
 use super::objects::{ObjectReader, content_id};
 
-/// Maximum size of a tree, commit or tag object, in bytes.
-const MAX_STRUCTURE: u64 = 1 << 30;
-/// Maximum size of a `.gitattributes` file, in bytes.
-const MAX_ATTRIBUTES: u64 = 1 << 20;
-/// Maximum number of tags that point to one another before a commit.
+const MAX_STRUCTURE_BYTES: u64 = 1 << 30;
+const MAX_ATTRIBUTES_BYTES: u64 = 1 << 20;
 const MAX_TAG_DEPTH: usize = 16;
 /// Maximum length of a path, in bytes. A hostile repository can nest folders without end.
 const MAX_PATH: usize = 1 << 16;
@@ -33,13 +30,10 @@ pub struct Listing {
 /// Differences between two commits. A changed file is in both lists.
 #[derive(Debug, Default)]
 pub struct Difference {
-    /// Paths with their former content.
     pub removed: Vec<(Vec<u8>, ContentId)>,
-    /// Paths with their new content.
     pub added: Vec<FileEntry>,
 }
 
-/// Entry of a tree object.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Entry {
     pub(super) kind: EntryKind,
@@ -105,7 +99,7 @@ impl<'r, 'a> Trees<'r, 'a> {
         if (self.stop)() {
             return Err(GitError::Cancelled);
         }
-        match self.reader.read(id, MAX_STRUCTURE, &mut self.buffer) {
+        match self.reader.read(id, MAX_STRUCTURE_BYTES, &mut self.buffer) {
             Ok(kind) => Ok(Some((kind, self.buffer.as_slice()))),
             Err(ReadError::Missing | ReadError::Corrupt(_) | ReadError::TooLarge(_)) => Ok(None),
             Err(error @ ReadError::Failed(_)) => Err(unreadable(id, error)),
@@ -122,10 +116,11 @@ impl<'r, 'a> Trees<'r, 'a> {
     }
 
     fn structure(&mut self, id: &oid) -> Result<Kind, GitError> {
-        self.reader.read(id, MAX_STRUCTURE, &mut self.buffer).map_err(|error| unreadable(id, error))
+        self.reader
+            .read(id, MAX_STRUCTURE_BYTES, &mut self.buffer)
+            .map_err(|error| unreadable(id, error))
     }
 
-    /// Lists all files of a commit.
     pub fn list(&mut self, commit: &oid) -> Result<Listing, GitError> {
         let root = Entry { kind: EntryKind::Tree, id: self.tree_of(commit)? };
         self.unusable = 0;
@@ -153,10 +148,10 @@ impl<'r, 'a> Trees<'r, 'a> {
             let (Some(old), Some(new)) = (self.entries(&old)?, self.entries(&new)?) else {
                 return Ok(None);
             };
-            if let Some(entry) = named(&new, b".gitattributes") {
+            if let Some(entry) = find_entry(&new, b".gitattributes") {
                 attributes.push((path.clone(), *entry));
             }
-            if changed(named(&old, b".gitattributes"), named(&new, b".gitattributes")) {
+            if changed(find_entry(&old, b".gitattributes"), find_entry(&new, b".gitattributes")) {
                 return Ok(None);
             }
             self.compare(&path, &old, &new, &mut difference, &mut folders)?;
@@ -203,7 +198,6 @@ impl<'r, 'a> Trees<'r, 'a> {
         Ok(())
     }
 
-    /// Lists all files at or below an entry.
     fn expand(
         &mut self,
         path: Vec<u8>,
@@ -211,7 +205,7 @@ impl<'r, 'a> Trees<'r, 'a> {
         into: &mut Vec<FileEntry>,
     ) -> Result<(), GitError> {
         let mut folders = Vec::new();
-        self.place(path, entry, into, &mut folders)?;
+        self.add_entry(path, entry, into, &mut folders)?;
         while let Some((path, id)) = folders.pop() {
             if (self.stop)() {
                 return Err(GitError::Cancelled);
@@ -221,13 +215,13 @@ impl<'r, 'a> Trees<'r, 'a> {
                 continue;
             };
             for (name, entry) in entries {
-                self.place(join(&path, &name), entry, into, &mut folders)?;
+                self.add_entry(join(&path, &name), entry, into, &mut folders)?;
             }
         }
         Ok(())
     }
 
-    fn place(
+    fn add_entry(
         &mut self,
         path: Vec<u8>,
         entry: Entry,
@@ -250,7 +244,7 @@ impl<'r, 'a> Trees<'r, 'a> {
 
     /// Returns the entries of a tree, sorted by name; `None` if it cannot be read.
     pub(super) fn entries(&mut self, id: &oid) -> Result<Option<Entries>, GitError> {
-        match self.reader.read(id, MAX_STRUCTURE, &mut self.buffer) {
+        match self.reader.read(id, MAX_STRUCTURE_BYTES, &mut self.buffer) {
             Ok(Kind::Tree) => {}
             Ok(_) | Err(ReadError::Missing | ReadError::Corrupt(_) | ReadError::TooLarge(_)) => {
                 return Ok(None);
@@ -289,7 +283,7 @@ impl<'r, 'a> Trees<'r, 'a> {
         let mut rules = Attributes::default();
         found.sort_by(|a, b| a.0.cmp(&b.0));
         for (folder, entry) in found {
-            let read = self.reader.read(&entry.id, MAX_ATTRIBUTES, &mut self.buffer);
+            let read = self.reader.read(&entry.id, MAX_ATTRIBUTES_BYTES, &mut self.buffer);
             if matches!(read, Ok(Kind::Blob)) {
                 rules.add_file(&folder, &self.buffer);
             }
@@ -297,7 +291,6 @@ impl<'r, 'a> Trees<'r, 'a> {
         rules
     }
 
-    /// Returns the kind and id of the entry at a path below a tree.
     pub fn lookup(
         &mut self,
         tree: &oid,
@@ -309,7 +302,7 @@ impl<'r, 'a> Trees<'r, 'a> {
                 return Ok(None);
             }
             let entries = self.folder(&at.id)?;
-            match named(&entries, name) {
+            match find_entry(&entries, name) {
                 Some(entry) => at = *entry,
                 None => return Ok(None),
             }
@@ -317,7 +310,6 @@ impl<'r, 'a> Trees<'r, 'a> {
         Ok(Some((at.kind, at.id)))
     }
 
-    /// Returns name, kind and id of a folder's entries, sorted by name.
     pub fn children(
         &mut self,
         tree: &oid,
@@ -374,7 +366,7 @@ fn ends_in_attributes(path: &[u8]) -> bool {
     path.strip_suffix(b".gitattributes").is_some_and(|rest| rest.is_empty() || rest.ends_with(b"/"))
 }
 
-pub(super) fn named<'e>(entries: &'e Entries, name: &[u8]) -> Option<&'e Entry> {
+pub(super) fn find_entry<'e>(entries: &'e Entries, name: &[u8]) -> Option<&'e Entry> {
     let at = entries.binary_search_by(|(other, _)| other.as_slice().cmp(name)).ok()?;
     Some(&entries[at].1)
 }
@@ -387,12 +379,12 @@ fn changed(old: Option<&Entry>, new: Option<&Entry>) -> bool {
     }
 }
 
-/// Joins both lists by name.
 fn merged<'e>(
     old: &'e Entries,
     new: &'e Entries,
 ) -> impl Iterator<Item = (&'e [u8], Option<&'e Entry>, Option<&'e Entry>)> {
-    let before = old.iter().map(|(name, entry)| (name.as_slice(), Some(entry), named(new, name)));
+    let before =
+        old.iter().map(|(name, entry)| (name.as_slice(), Some(entry), find_entry(new, name)));
     let known: HashSet<&[u8]> = old.iter().map(|(name, _)| name.as_slice()).collect();
     let after = new
         .iter()

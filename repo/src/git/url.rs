@@ -12,21 +12,17 @@ use std::{fmt, io};
 use url::{Host, Url};
 
 use super::GitError;
-use super::address::{SshUrl, split_scp};
 use super::percent::decode;
+use super::ssh_url::{SshUrl, split_scp};
 use crate::config::GitConfig;
 
-/// Maximum length of a URL or path, in bytes.
 const MAX_LENGTH: usize = 4096;
 
-/// Location from which a repository is fetched.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RemoteUrl {
     /// `https://`, or `http://` if the configuration allows it, without user, query and fragment.
     Http(Url),
-    /// `ssh://` or `user@host:path`.
     Ssh(SshUrl),
-    /// Local working tree or git folder.
     Local(PathBuf),
 }
 
@@ -182,7 +178,6 @@ impl fmt::Display for RemoteUrl {
     }
 }
 
-/// Splits `scheme://rest`.
 fn split_scheme(text: &str) -> Option<(&str, &str)> {
     let (scheme, rest) = text.split_once("://")?;
     let word = |c: char| c.is_ascii_alphanumeric() || "+-.".contains(c);
@@ -196,7 +191,6 @@ fn remote_helper(text: &str) -> Option<&str> {
     (!helper.is_empty() && helper.chars().all(word)).then(|| &helper[..helper.len().min(32)])
 }
 
-/// Finds the local repository for `path`.
 fn local(path: &Path, config: &GitConfig) -> Result<RemoteUrl, GitError> {
     if !config.allow_local_paths {
         return Err(GitError::LocalPathNotAllowed);
@@ -247,7 +241,6 @@ fn find_repository(path: &Path) -> io::Result<Option<PathBuf>> {
     Ok(None)
 }
 
-/// Whether a folder is a working tree or a git folder.
 fn is_repository(folder: &Path) -> io::Result<bool> {
     let is_git_folder = exists(&folder.join("HEAD"))?
         && (exists(&folder.join("objects"))? || exists(&folder.join("commondir"))?);
@@ -291,7 +284,6 @@ fn is_loopback(url: &Url) -> bool {
     }
 }
 
-/// Replaces all characters that names cannot contain with dashes.
 fn name_part(part: &str) -> String {
     let word = |c: char| if c.is_alphanumeric() || "._-".contains(c) { c } else { '-' };
     let part: String = part.chars().take(100).map(word).collect();

@@ -4,26 +4,16 @@ use std::fs;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use aeterna_index::RepositoryId;
 use tokio::runtime::Handle;
 
-use super::inner::{Inner, lock};
-use super::job::{fetch, restore_mirror};
-use super::mirrors::{Mirrors, copy_small_files, files_of, refs_with_objects};
+use super::fetching::{fetch, restore_mirror};
+use super::inner::Inner;
+use super::mirrors::{MirrorBackup, copy_metadata_files, files_of, refs_with_objects};
 use super::{ManagerError, blocking};
 use crate::catalog::{Archive, Job, JobKind, Record};
-use crate::cold_storage::{Archived, BUNDLE, ColdStorage};
-use crate::git::{self, Contents, GitError, Mirror, remove_folder};
+use crate::cold_storage::{ArchiveManifest, BUNDLE};
+use crate::git::{self, BundleContents, GitError, Mirror, remove_folder};
 use crate::repository::EventKind;
-
-impl Inner {
-    /// Returns the storage of archives.
-    pub(crate) fn archives(&self) -> Result<Arc<ColdStorage>, ManagerError> {
-        let of_cluster = self.cluster.as_ref().map(|cluster| &cluster.config.cold);
-        let cold = self.remotes.archive.as_ref().or(of_cluster);
-        cold.cloned().ok_or(ManagerError::NoColdStorage)
-    }
-}
 
 /// Moves a repository to cold storage, unless a restore is requested meanwhile.
 pub(super) async fn archive(
@@ -46,7 +36,7 @@ pub(super) async fn archive(
         (inner.clone(), cancel.clone(), Handle::current(), cold.clone());
     let (bundle, bytes) = blocking::run("archive", move || {
         aeterna_index::yield_to_searches(shared.config.background_nice);
-        let mirrors = Mirrors { inner: &shared, runtime: &runtime, cold: &into, id };
+        let mirrors = MirrorBackup { inner: &shared, runtime: &runtime, cold: &into, id };
         mirrors.archive(&record, &stop)
     })
     .await?;
@@ -71,7 +61,7 @@ pub(super) async fn clear(inner: &Arc<Inner>, job: &Job) -> Result<(), ManagerEr
     let (record, archive) = (inner.catalog.record(id).await?, inner.catalog.archive(id).await?);
     let (Some(record), Some(archive)) = (record, archive) else { return Ok(()) };
     // Searches report the repository as archived from now on, so this comes before its removal.
-    inner.note_unindexed(&record);
+    inner.visibility.note_unindexed(&record);
     let shared = inner.clone();
     blocking::run("clear", move || {
         let shard = shared.index.shard_of(id)?;
@@ -90,31 +80,20 @@ pub(super) async fn clear(inner: &Arc<Inner>, job: &Job) -> Result<(), ManagerEr
         inner.archives()?.remove_archives(id.0, bundle).await?;
     }
     crate::failpoint!("archive-cleared");
-    lock(&inner.symbols_pending).remove(&id);
-    lock(&inner.outdated).remove(&id);
-    inner.maintain.raise();
+    inner.backlog.maintenance.remove(id);
+    inner.visibility.clear_outdated(id);
+    inner.backlog.maintenance.wake();
     Ok(inner.catalog_of(id)?.archive_cleared(job).await?)
 }
 
-/// Removes the archive of a repository that is searchable again. The next sync retries a failure.
-pub(super) async fn discard(inner: &Inner, id: RepositoryId) {
-    let discarded = async {
-        inner.archives()?.remove_archives(id.0, "").await?;
-        Ok::<(), ManagerError>(inner.catalog_of(id)?.forget_archive(id).await?)
-    };
-    if let Err(error) = discarded.await {
-        tracing::warn!(repository = %id, %error, "cannot remove the archive of a restored repository");
-    }
-}
-
-impl Mirrors<'_> {
+impl MirrorBackup<'_> {
     /// Writes a mirror to cold storage as a git bundle, after a test clone of the bundle. Returns
     /// its key and size.
     fn archive(&self, record: &Record, cancel: &AtomicBool) -> Result<(String, u64), ManagerError> {
         let Some(mirror) = Mirror::open(&self.inner.mirror_path(self.id))? else {
             return Err(ManagerError::Cancelled(self.id));
         };
-        let (folder, clone) = (self.workplace("archive"), self.workplace("clone"));
+        let (folder, clone) = (self.temporary_folder("archive"), self.temporary_folder("clone"));
         remove_folder(&folder)?;
         remove_folder(&clone)?;
         let archived = self.archive_in(record, &mirror, (&folder, &clone), cancel);
@@ -130,11 +109,11 @@ impl Mirrors<'_> {
         (folder, clone): (&std::path::Path, &std::path::Path),
         cancel: &AtomicBool,
     ) -> Result<(String, u64), ManagerError> {
-        copy_small_files(mirror, folder)?;
+        copy_metadata_files(mirror, folder)?;
         let refs = refs_with_objects(mirror)?;
         let tips: Vec<_> = refs.iter().map(|(_, id)| *id).collect();
         let bundle = folder.join(format!("repository{BUNDLE}"));
-        let contents = Contents { refs, without: Vec::new() };
+        let contents = BundleContents { refs, without: Vec::new() };
         if !self.with_git(|git| git.create_bundle(mirror, &contents, &bundle))? {
             return Ok(Default::default());
         }
@@ -145,7 +124,7 @@ impl Mirrors<'_> {
             return Err(GitError::Cancelled.into());
         }
         let repository = &record.repository;
-        let about = Archived {
+        let about = ArchiveManifest {
             name: repository.name.clone(),
             tenant: repository.tenant.clone(),
             url: repository.url.clone(),

@@ -7,8 +7,8 @@ use gix::hash::ObjectId;
 use gix::objs::tree::EntryKind;
 
 use super::inner::Inner;
-use super::names::{check_path, shortened};
 use super::types::{FileContent, TreeEntry, TreeKind};
+use super::validation::{check_path, shortened};
 use crate::ManagerError;
 use crate::config::GitConfig;
 use crate::git::{
@@ -16,14 +16,10 @@ use crate::git::{
 };
 use crate::repository::{Repository, Revision, State};
 
-/// Minimum length of an abbreviated commit id.
 const MIN_ABBREVIATION: usize = 7;
-/// Time limit for finding the commits of a file.
 const HISTORY_DEADLINE: Duration = Duration::from_secs(5);
-/// Size of the object cache. Many trees and texts are stored as deltas of others.
-const HISTORY_CACHE: usize = 64 << 20;
-/// Number of names in an error.
-const NAMES_IN_ERROR: usize = 10;
+const HISTORY_CACHE_BYTES: usize = 64 << 20;
+const MAX_NAMES_IN_ERROR: usize = 10;
 
 /// Finds an indexed revision by branch, tag or commit id, of which seven digits are enough. `None`
 /// means the default branch.
@@ -46,9 +42,12 @@ pub(crate) fn revision<'r>(
         }
     };
     found.ok_or_else(|| {
-        let mut names: Vec<&str> =
-            revisions.iter().take(NAMES_IN_ERROR).map(|revision| revision.name.as_str()).collect();
-        if revisions.len() > NAMES_IN_ERROR {
+        let mut names: Vec<&str> = revisions
+            .iter()
+            .take(MAX_NAMES_IN_ERROR)
+            .map(|revision| revision.name.as_str())
+            .collect();
+        if revisions.len() > MAX_NAMES_IN_ERROR {
             names.push("…");
         }
         let indexed = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
@@ -60,8 +59,7 @@ pub(crate) fn revision<'r>(
     })
 }
 
-/// Parameters of a read, prepared before the blocking thread starts.
-pub(crate) struct Reading {
+pub(crate) struct ReadRequest {
     repository: Repository,
     revision: Revision,
     mirror: std::path::PathBuf,
@@ -69,7 +67,7 @@ pub(crate) struct Reading {
     path: Vec<u8>,
 }
 
-impl Reading {
+impl ReadRequest {
     pub(crate) fn new(
         inner: &Inner,
         repository: Repository,
@@ -89,7 +87,7 @@ impl Reading {
         &self.repository
     }
 
-    fn shown(&self) -> String {
+    fn display_path(&self) -> String {
         shortened(&String::from_utf8_lossy(&self.path))
     }
 
@@ -104,7 +102,6 @@ impl Reading {
         })
     }
 
-    /// Opens the mirror with an object cache of this size, and passes the revision's commit to `read`.
     fn with_commit<T>(
         &self,
         cache_bytes: usize,
@@ -135,7 +132,7 @@ impl Reading {
         ManagerError::PathNotFound {
             repository: self.repository.name.clone(),
             revision: self.revision.name.clone(),
-            path: self.shown(),
+            path: self.display_path(),
         }
     }
 
@@ -147,8 +144,8 @@ impl Reading {
                 TreeKind::File | TreeKind::Executable | TreeKind::Symlink => {}
                 TreeKind::Folder | TreeKind::Submodule => {
                     return Err(ManagerError::NotAFile {
-                        path: self.shown(),
-                        found: article(kind),
+                        path: self.display_path(),
+                        found: describe_kind(kind),
                     });
                 }
             }
@@ -157,7 +154,11 @@ impl Reading {
                 Ok(_) => {}
                 Err(ReadError::TooLarge(size)) => {
                     let limit = self.git.max_file_bytes;
-                    return Err(ManagerError::FileTooLarge { path: self.shown(), size, limit });
+                    return Err(ManagerError::FileTooLarge {
+                        path: self.display_path(),
+                        size,
+                        limit,
+                    });
                 }
                 Err(error) => return Err(unreadable(&id.to_string(), error)),
             }
@@ -175,11 +176,11 @@ impl Reading {
     /// Lists at most `limit` commits that changed the path, starting at the revision's commit or at
     /// those of the cursor.
     pub(crate) fn log(&self, cursor: Option<&str>, limit: usize) -> Result<FileLog, ManagerError> {
-        self.with_commit(HISTORY_CACHE, |reader, commit| {
+        self.with_commit(HISTORY_CACHE_BYTES, |reader, commit| {
             let never = || false;
             let mut trees = Trees::new(reader, self.git.max_files, &never);
             let from = match cursor {
-                Some(cursor) => commits_of(cursor)?,
+                Some(cursor) => parse_cursor(cursor)?,
                 None => {
                     let root = trees.tree_of(&commit)?;
                     trees.lookup(&root, &self.path)?.ok_or_else(|| self.not_found())?;
@@ -191,22 +192,24 @@ impl Reading {
         })
     }
 
-    /// Returns the commit of each line of the file.
     pub(crate) fn blame(&self) -> Result<Blame, ManagerError> {
-        self.with_commit(HISTORY_CACHE, |reader, commit| {
+        self.with_commit(HISTORY_CACHE_BYTES, |reader, commit| {
             let never = || false;
             let mut trees = Trees::new(reader, self.git.max_files, &never);
             let root = trees.tree_of(&commit)?;
             let (kind, id) = trees.lookup(&root, &self.path)?.ok_or_else(|| self.not_found())?;
             let kind = tree_kind(kind);
             if matches!(kind, TreeKind::Folder | TreeKind::Submodule) {
-                return Err(ManagerError::NotAFile { path: self.shown(), found: article(kind) });
+                return Err(ManagerError::NotAFile {
+                    path: self.display_path(),
+                    found: describe_kind(kind),
+                });
             }
             if let Ok((_, size)) = reader.header(&id)
                 && size > MAX_BLAMED_BYTES
             {
                 let limit = MAX_BLAMED_BYTES;
-                return Err(ManagerError::FileTooLarge { path: self.shown(), size, limit });
+                return Err(ManagerError::FileTooLarge { path: self.display_path(), size, limit });
             }
             let mut trees = Trees::new(reader, self.git.max_files, &never);
             let until = Instant::now() + HISTORY_DEADLINE;
@@ -219,8 +222,8 @@ impl Reading {
             let (kind, id) = self.entry(reader, root)?;
             let kind = tree_kind(kind);
             if kind != TreeKind::Folder {
-                let found = article(kind);
-                return Err(ManagerError::NotAFolder { path: self.shown(), found });
+                let found = describe_kind(kind);
+                return Err(ManagerError::NotAFolder { path: self.display_path(), found });
             }
             let never = || false;
             let children = Trees::new(reader, self.git.max_files, &never).children(&id)?;
@@ -244,8 +247,7 @@ impl Reading {
     }
 }
 
-/// Parses a cursor, which is a list of commit ids.
-fn commits_of(cursor: &str) -> Result<Vec<ObjectId>, ManagerError> {
+fn parse_cursor(cursor: &str) -> Result<Vec<ObjectId>, ManagerError> {
     let ids = cursor.split('.').map(|id| ObjectId::from_hex(id.as_bytes()));
     ids.collect::<Result<_, _>>().map_err(|_| ManagerError::InvalidCursor)
 }
@@ -264,7 +266,7 @@ fn tree_kind(kind: EntryKind) -> TreeKind {
     }
 }
 
-fn article(kind: TreeKind) -> &'static str {
+fn describe_kind(kind: TreeKind) -> &'static str {
     match kind {
         TreeKind::Folder => "a folder",
         TreeKind::File | TreeKind::Executable => "a file",

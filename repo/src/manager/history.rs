@@ -15,31 +15,33 @@ use gix::hash::ObjectId;
 use tokio::runtime::Handle;
 
 use super::documents;
-use super::inner::{Inner, lock};
+use super::inner::Inner;
 use crate::ManagerError;
 use crate::catalog::JobKind;
 use crate::git::{
-    File, GitError, LastChanges, Mirror, ObjectDb, Trees, Wanted, committed_at, last_changes,
-    new_changes,
+    File, GitError, LastChanges, LastChangesQuery, Mirror, ObjectDb, Trees, committed_at,
+    last_changes, new_changes,
 };
 use crate::repository::EventKind;
 
 /// Idle time after which failed work is retried.
-const AGAIN_AFTER: Duration = Duration::from_secs(60);
-/// Number of entries that a history may have beyond twice the number of documents.
-const SMALL: u64 = 1_000;
+const RETRY_DELAY: Duration = Duration::from_secs(60);
+/// A history is rebuilt once it has this many entries more than twice the number of documents.
+const SPARE_ENTRIES: u64 = 1_000;
 
 pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     let mut failed = BTreeSet::new();
     while !inner.stopping() {
-        let Some(id) = next(inner) else {
-            if !inner.history.wait(AGAIN_AFTER) {
-                std::mem::take(&mut failed).into_iter().for_each(|id| inner.read_history(id));
+        // Repositories wait in the queue until their shard is served.
+        let Some((id, ())) = inner.backlog.history.take_first(|id| inner.owns_repository(id))
+        else {
+            if !inner.backlog.history.wait(RETRY_DELAY) {
+                std::mem::take(&mut failed).into_iter().for_each(|id| inner.schedule_history(id));
             }
             continue;
         };
-        let reading = Reading { inner, runtime, id };
+        let reading = HistoryReader { inner, runtime, id };
         match reading.run() {
             Ok(Some(summary)) => {
                 runtime.block_on(inner.event(id, EventKind::HistoryReady, &summary));
@@ -57,7 +59,7 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
                 failed.insert(id);
             }
         }
-        match documents::join_packs(inner, id, &|| reading.stop()) {
+        match documents::join_packs(inner, id, &|| reading.should_stop()) {
             Ok(()) | Err(ManagerError::Git(GitError::Cancelled)) => {}
             Err(error) => {
                 tracing::warn!(repository = %id, %error, "packs cannot be joined; tried again after the next change");
@@ -66,23 +68,15 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
     }
 }
 
-/// Takes the next repository whose shard is served. Others wait for their shard.
-fn next(inner: &Inner) -> Option<RepositoryId> {
-    let mut pending = lock(&inner.history_pending);
-    let id = *pending.iter().find(|id| inner.runs(**id))?;
-    pending.take(&id)
-}
+type FindChanges = fn(&mut Trees, LastChangesQuery, &dyn Fn(u64)) -> Result<LastChanges, GitError>;
 
-/// Function that finds last changes.
-type Find = fn(&mut Trees, Wanted, &dyn Fn(u64)) -> Result<LastChanges, GitError>;
-
-struct Reading<'a> {
+struct HistoryReader<'a> {
     inner: &'a Inner,
     runtime: &'a Handle,
     id: RepositoryId,
 }
 
-impl Reading<'_> {
+impl HistoryReader<'_> {
     /// Returns a summary, or `None` if there was nothing to do.
     fn run(&self) -> Result<Option<String>, ManagerError> {
         let Ok(shard) = self.inner.index.shard_of(self.id) else { return Ok(None) };
@@ -108,7 +102,7 @@ impl Reading<'_> {
             return Ok(None);
         }
         // Start anew if too many entries belong to files that are gone.
-        let most = shard.documents(self.id).saturating_mul(2).saturating_add(SMALL);
+        let most = shard.documents(self.id).saturating_mul(2).saturating_add(SPARE_ENTRIES);
         let is_kept = |before: &Arc<History>| before.len() as u64 <= most && !before.is_misread();
         let before = known.filter(is_kept);
         let (update, gaps) = match before.as_deref() {
@@ -119,7 +113,7 @@ impl Reading<'_> {
         let complete = update.complete;
         shard.set_history_with_gaps(self.id, &HistoryUpdate { commits, ..update }, Some(&gaps))?;
         // The index may have changed meanwhile.
-        self.inner.read_history(self.id);
+        self.inner.schedule_history(self.id);
         Ok(Some(match complete {
             true => "authors and dates of last changes can be searched".to_owned(),
             false => "authors and dates of last changes can be searched, but those of some files: \
@@ -128,16 +122,15 @@ impl Reading<'_> {
         }))
     }
 
-    fn stop(&self) -> bool {
+    fn should_stop(&self) -> bool {
         let shard = self.inner.index.shard_of(self.id);
         self.inner.stopping()
-            || !self.inner.runs(self.id)
+            || !self.inner.owns_repository(self.id)
             || !shard.is_ok_and(|shard| shard.revisions(self.id).is_some())
     }
 
-    /// Returns the distinct files of some commits.
     fn files(&self, objects: &ObjectDb, tips: &[ObjectId]) -> Result<Vec<File>, ManagerError> {
-        let stop = || self.stop();
+        let stop = || self.should_stop();
         let mut reader = objects.reader();
         let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, &stop);
         let mut files = HashSet::new();
@@ -220,7 +213,7 @@ impl Reading<'_> {
         commit: &String,
     ) -> Result<Vec<File>, ManagerError> {
         let (base, tips) = (ids(base.into_iter()), ids([commit].into_iter()));
-        let stop = || self.stop();
+        let stop = || self.should_stop();
         let mut reader = objects.reader();
         let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, &stop);
         if let ([base], [tip]) = (&*base, &*tips)
@@ -236,13 +229,13 @@ impl Reading<'_> {
         objects: &ObjectDb,
         (tips, known): (&[ObjectId], &[ObjectId]),
         files: Vec<File>,
-        find: Find,
+        find: FindChanges,
     ) -> Result<LastChanges, ManagerError> {
-        let stop = || self.stop();
+        let stop = || self.should_stop();
         let mut reader = objects.reader();
         let mut trees = Trees::new(&mut reader, usize::MAX, &stop);
         let limit = self.inner.config.history_commits;
-        let wanted = Wanted { tips, known, files, limit };
+        let wanted = LastChangesQuery { tips, known, files, limit };
         let report = |commits| tracing::debug!(repository = %self.id, commits, "reading commits");
         Ok(find(&mut trees, wanted, &report)?)
     }

@@ -12,20 +12,19 @@ use gix::objs::Kind;
 use gix::objs::tree::EntryKind;
 
 use super::inner::Inner;
-use super::parts::{self, Wanted};
+use super::parts::{self, IndexTarget};
 use crate::ManagerError;
 use crate::catalog::Record;
-use crate::git::{self, Fetched, GitError, MirrorSource, ObjectDb, Selected, Trees};
+use crate::git::{self, Fetched, GitError, MirrorSource, ObjectDb, SelectedRevision, Trees};
 use crate::license;
 use crate::repository::{Phase, Progress};
 
-/// Maximum number of notices of one kind that are recorded separately.
 const MAX_NOTICES: usize = 20;
 
-pub(crate) struct Indexing<'a> {
+pub(crate) struct Indexer<'a> {
     pub(crate) inner: &'a Inner,
     pub(crate) record: &'a Record,
-    pub(crate) wanted: &'a Wanted,
+    pub(crate) wanted: &'a IndexTarget,
     pub(crate) fetched: &'a Fetched,
     /// Whether all revisions are listed completely instead of compared with the indexed commits.
     pub(crate) whole: bool,
@@ -33,12 +32,9 @@ pub(crate) struct Indexing<'a> {
 }
 
 pub(crate) struct Outcome {
-    /// Indexed revisions: names and commits.
     pub(crate) revisions: BTreeMap<String, String>,
     pub(crate) applied: Applied,
-    /// Set if the repository is indexed in several parts.
     pub(crate) part: Option<Part>,
-    /// Number of documents of the repository.
     pub(crate) documents: u64,
     pub(crate) notices: Vec<String>,
 }
@@ -61,8 +57,7 @@ impl ProgressSink for Sink<'_> {
     }
 }
 
-impl Indexing<'_> {
-    /// Updates the index to the mirror.
+impl Indexer<'_> {
     pub(crate) fn run(&self) -> Result<Outcome, ManagerError> {
         match self.attempt(self.whole) {
             // The index changed after its revisions were read. List everything.
@@ -106,8 +101,11 @@ impl Indexing<'_> {
             selected.iter().map(|revision| revision.name.as_str()).collect();
         let gone = held.keys().filter(|name| !wanted.contains(name.as_str()));
         batch.changes.extend(gone.map(|name| RevisionChange::Remove { name: name.clone() }));
-        let again =
-            if whole { BTreeSet::new() } else { self.readable_now(&shard, &objects, &held)? };
+        let again = if whole {
+            BTreeSet::new()
+        } else {
+            self.revisions_with_readable_omissions(&shard, &objects, &held)?
+        };
         let total = selected.len() as u64;
         let (mut unreadable, mut first_error) = (Vec::new(), None);
         for (number, revision) in selected.iter().enumerate() {
@@ -126,8 +124,8 @@ impl Indexing<'_> {
             }
         }
         // If no revision can be read, fail and keep the indexed contents. For further parts,
-        // [`Wanted::check`] reports the reason.
-        if let (Some(error), Wanted::Whole { .. }) = (first_error, self.wanted)
+        // [`IndexTarget::check`] reports the reason.
+        if let (Some(error), IndexTarget::Whole { .. }) = (first_error, self.wanted)
             && unreadable.len() == selected.len()
         {
             return Err(error.into());
@@ -135,7 +133,7 @@ impl Indexing<'_> {
         // Apply an empty batch too, as it registers empty repositories and changed names.
         batch.flush()?;
         let applied = batch.applied;
-        notices.extend(bounded(unreadable));
+        notices.extend(truncate_notices(unreadable));
         Ok(Outcome {
             revisions: shard.revisions(id).unwrap_or_default(),
             applied,
@@ -147,7 +145,7 @@ impl Indexing<'_> {
 
     /// Returns indexed revisions with omitted contents that can be read now, because the mirror has
     /// them or a limit was raised.
-    fn readable_now(
+    fn revisions_with_readable_omissions(
         &self,
         shard: &Shard,
         objects: &ObjectDb,
@@ -179,36 +177,34 @@ impl Indexing<'_> {
         Ok(shard.revisions_to_complete(self.record.repository.id, &mut is_readable)?)
     }
 
-    /// Returns the part to index; `None` if there is only one.
     fn part(
         &self,
         objects: &ObjectDb,
-        selected: &[Selected],
+        selected: &[SelectedRevision],
         held: &BTreeMap<String, String>,
     ) -> Result<Option<Part>, GitError> {
         let stop = || self.cancel.load(Ordering::Acquire);
-        let is_held = |revision: &Selected| {
+        let is_held = |revision: &SelectedRevision| {
             let commit =
                 held.get(&revision.name).map(|commit| ObjectId::from_hex(commit.as_bytes()));
             matches!(commit, Some(Ok(commit)) if commit == revision.target)
         };
         let needed = match self.wanted {
             // Unchanged revisions need no further parts.
-            Wanted::Whole { .. } if !self.whole && selected.iter().all(is_held) => 1,
-            Wanted::Whole { parts } => {
+            IndexTarget::Whole { .. } if !self.whole && selected.iter().all(is_held) => 1,
+            IndexTarget::Whole { parts } => {
                 let objects = (&self.fetched.mirror, objects);
-                parts::needed(self.inner, objects, (selected, *parts), &stop)?
+                parts::count_needed(self.inner, objects, (selected, *parts), &stop)?
             }
-            Wanted::Further { .. } => 1,
+            IndexTarget::Further { .. } => 1,
         };
         Ok(self.wanted.part(self.record.repository.id, needed))
     }
 
-    /// Returns the change of a revision, or `None` if it has not changed or is not a commit.
     fn change(
         &self,
         objects: &ObjectDb,
-        revision: &Selected,
+        revision: &SelectedRevision,
         old: Option<&str>,
         notices: &mut Vec<String>,
     ) -> Result<Option<RevisionChange>, GitError> {
@@ -250,7 +246,7 @@ impl Indexing<'_> {
 /// Changes that are applied together. The size is limited, as complete listings of many branches
 /// need much memory.
 struct Batch<'a> {
-    indexing: &'a Indexing<'a>,
+    indexing: &'a Indexer<'a>,
     /// Files of other parts are left out.
     part: Option<Part>,
     shard: &'a Shard,
@@ -263,7 +259,7 @@ struct Batch<'a> {
 impl Batch<'_> {
     fn push(&mut self, mut change: RevisionChange) -> Result<(), ManagerError> {
         if let Some(part) = self.part {
-            keep(part, &mut change);
+            retain_part(part, &mut change);
         }
         self.entries += match &change {
             RevisionChange::Replace { files, .. } => files.len(),
@@ -294,8 +290,7 @@ impl Batch<'_> {
     }
 }
 
-/// Removes files of other parts from a change.
-fn keep(part: Part, change: &mut RevisionChange) {
+fn retain_part(part: Part, change: &mut RevisionChange) {
     match change {
         RevisionChange::Replace { files, .. } => files.retain(|file| part.has(&file.path)),
         RevisionChange::Update { removed, added, .. } => {
@@ -311,11 +306,10 @@ fn damaged_packs(objects: &ObjectDb) -> Vec<String> {
         let file = path.file_name().unwrap_or_default().to_string_lossy();
         format!("the pack of {file} cannot be read, its objects are missing: {reason}")
     });
-    bounded(damaged.collect())
+    truncate_notices(damaged.collect())
 }
 
-/// Truncates a long list of notices and adds the number of the others.
-fn bounded(mut notices: Vec<String>) -> Vec<String> {
+fn truncate_notices(mut notices: Vec<String>) -> Vec<String> {
     let all = notices.len();
     if all > MAX_NOTICES {
         notices.truncate(MAX_NOTICES);
@@ -324,7 +318,6 @@ fn bounded(mut notices: Vec<String>) -> Vec<String> {
     notices
 }
 
-/// Detects the licence from the files in the default branch's root folder.
 pub(crate) fn license(fetched: &Fetched) -> Result<Option<String>, ManagerError> {
     let Some(head) = fetched.refs.head else { return Ok(None) };
     let objects = fetched.mirror.objects(1)?;
@@ -340,7 +333,7 @@ pub(crate) fn license(fetched: &Fetched) -> Result<Option<String>, ManagerError>
     files.sort_by_key(|(name, _, _)| name.len());
     let mut text = Vec::new();
     for (_, _, id) in files.iter().take(4) {
-        if reader.read(id, license::MAX_TEXT, &mut text).is_ok()
+        if reader.read(id, license::MAX_LICENSE_BYTES, &mut text).is_ok()
             && let Some(found) = license::detect(&String::from_utf8_lossy(&text))
         {
             return Ok(Some(found.to_owned()));

@@ -5,28 +5,29 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use aeterna_index::{Applied, RepositoryId};
-use tokio::runtime::Handle;
 
 use super::archiving;
-use super::indexing::{self, Indexing};
-use super::inner::{Inner, lock};
-use super::mirrors::{MirrorWork, Mirrors};
-use super::parts::Wanted;
+use super::backlog::MirrorWork;
+use super::blocking;
+use super::document_source::SCHEME;
+use super::fetching::{fetch, restore_mirror};
+use super::indexing::{self, Indexer};
+use super::inner::Inner;
+use super::mirrors::discard_archive;
+use super::parts::IndexTarget;
 use super::reconcile;
-use super::{blocking, documents};
 use crate::catalog::{
     Archive, ArchivePhase, FetchedFacts, IndexedFacts, Job, JobKind, Record, now,
 };
-use crate::git::{self, FetchContext, Fetched, Mirror, MirrorPlace, RemoteUrl};
+use crate::git::{self, Fetched, Mirror};
 use crate::repository::{EventKind, State};
 use crate::{ManagerError, spans};
 
-/// Error code of jobs that were cancelled because the disk is nearly full.
 const NEARLY_FULL: &str = "disk-nearly-full";
 /// Delay after a failure that could not be recorded. The job is then still due.
-const UNRECORDED_WAIT: Duration = Duration::from_secs(1);
+const UNRECORDED_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Runs a job that was registered with [`Inner::begin`].
+/// Runs a job that was registered with [`Inner::begin_job`].
 pub(crate) async fn run(inner: Arc<Inner>, job: Job, cancel: Arc<AtomicBool>) {
     let id = job.repository;
     let result = match job.kind {
@@ -35,7 +36,7 @@ pub(crate) async fn run(inner: Arc<Inner>, job: Job, cancel: Arc<AtomicBool>) {
     };
     let recorded = match result {
         Ok(()) => inner.publish(id).await,
-        Err(error) => failed(&inner, &job, &cancel, error).await,
+        Err(error) => record_failure(&inner, &job, &cancel, error).await,
     };
     let recorded = match recorded {
         // The job now belongs to the shard's new owner.
@@ -47,15 +48,14 @@ pub(crate) async fn run(inner: Arc<Inner>, job: Job, cancel: Arc<AtomicBool>) {
     };
     if let Err(error) = recorded {
         tracing::error!(repository = %id, %error, "cannot record the end of a job");
-        tokio::time::sleep(UNRECORDED_WAIT).await;
+        tokio::time::sleep(UNRECORDED_RETRY_DELAY).await;
     }
-    inner.end(id);
+    inner.end_job(id);
     if let Err(error) = inner.publish(id).await {
         tracing::warn!(repository = %id, %error, "cannot notify watchers");
     }
 }
 
-/// Archives, cleans up or indexes a repository, depending on its archive.
 async fn sync(inner: &Arc<Inner>, job: &Job, cancel: &Arc<AtomicBool>) -> Result<(), ManagerError> {
     let archive = inner.catalog.archive(job.repository).await?;
     match archive.as_ref().map(|archive| archive.phase) {
@@ -77,16 +77,16 @@ async fn index(
 ) -> Result<(), ManagerError> {
     let id = job.repository;
     let Some(mut record) = inner.catalog.record(id).await? else { return Ok(()) };
-    // Show the repository now if the answer to its addition was lost.
-    if !record.removed && inner.show_new(&record) {
+    // The repository is still hidden if the catalog's answer to its insertion was lost.
+    if !record.removed && inner.visibility.show_new(&record) {
         // A removal in the meantime either hides it afterwards, or is seen in this second read.
         let Some(now) = inner.catalog.record(id).await? else { return Ok(()) };
         record = now;
     }
-    // Read before the fetch, so that the remote has every commit that the first part has now.
-    let wanted = Wanted::of(&inner.catalog, &record).await?;
+    // Read before the fetch, so that the fetch gets every commit that the first part has.
+    let wanted = IndexTarget::of(&inner.catalog, &record).await?;
     let Some(wanted) = wanted.filter(|_| !record.removed) else {
-        inner.hide(&record.repository.tenant, id);
+        inner.visibility.hide(&record.repository.tenant, id);
         return Ok(inner.catalog_of(id)?.request_job(id, JobKind::Remove).await?);
     };
     inner.set_state(id, State::Cloning, "it is being fetched").await?;
@@ -105,11 +105,9 @@ async fn index(
             }
             Arc::new(fetched)
         }
-        Err(ManagerError::NotFound { .. })
-            if record.repository.url.starts_with(documents::SCHEME) =>
-        {
+        Err(ManagerError::NotFound { .. }) if record.repository.url.starts_with(SCHEME) => {
             inner.catalog_of(id)?.mark_removed(id).await?;
-            inner.hide(&record.repository.tenant, id);
+            inner.visibility.hide(&record.repository.tenant, id);
             return Ok(());
         }
         Err(error) => {
@@ -123,44 +121,24 @@ async fn index(
     crate::failpoint!("job-fetched");
     record_fetch(inner, id, &fetched).await?;
     index_fetched(inner, (job, &wanted), &fetched, cancel).await?;
-    lock(&inner.outdated).remove(&id);
+    inner.visibility.clear_outdated(id);
     // Files that a local source has replaced by repacking were kept for the comparison with the old commits.
     if let Err(error) = blocking::run("prune", move || Ok(fetched.prune()?)).await {
         tracing::warn!(repository = %id, %error, "cannot remove old packs of a mirror");
     }
-    inner.work_on_mirror(id, MirrorWork::Upload);
+    inner.schedule_mirror_work(id, MirrorWork::Upload);
     // In a cluster, the archive is discarded after the mirror's upload.
     if archive.is_some() && inner.cluster.is_none() {
-        archiving::discard(inner, id).await;
+        discard_archive(inner, id).await;
     }
     Ok(())
-}
-
-/// Restores a missing mirror from cold storage, so that only new objects have to be fetched.
-pub(super) async fn restore_mirror(
-    inner: &Arc<Inner>,
-    (id, archive): (RepositoryId, Option<&Archive>),
-    cancel: &Arc<AtomicBool>,
-) -> Result<(), ManagerError> {
-    if inner.cluster.is_none() && archive.is_none() {
-        return Ok(());
-    }
-    let Ok(cold) = inner.archives() else { return Ok(()) };
-    let (inner, cancel) = (inner.clone(), cancel.clone());
-    let runtime = Handle::current();
-    blocking::run("restore-mirror", move || {
-        aeterna_index::yield_to_searches(inner.config.background_nice);
-        let mirrors = Mirrors { inner: &inner, runtime: &runtime, cold: &cold, id };
-        mirrors.restore(&cancel).map(drop)
-    })
-    .await
 }
 
 /// Indexes the existing mirror if the index has nothing of the repository. Old contents are better
 /// than none while the remote cannot be fetched.
 async fn index_mirror(
     inner: &Arc<Inner>,
-    (id, wanted): (RepositoryId, &Wanted),
+    (id, wanted): (RepositoryId, &IndexTarget),
     message: &str,
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
@@ -186,10 +164,9 @@ async fn index_mirror(
     index_fetched(inner, (&job, wanted), &Arc::new(fetched), cancel).await
 }
 
-/// Updates the index to the fetched commits.
 async fn index_fetched(
     inner: &Arc<Inner>,
-    (job, wanted): (&Job, &Wanted),
+    (job, wanted): (&Job, &IndexTarget),
     fetched: &Arc<Fetched>,
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
@@ -198,14 +175,14 @@ async fn index_fetched(
     let Some(record) = inner.catalog.record(id).await? else { return Ok(()) };
     let started = Instant::now();
     let outcome = apply(inner, (&record, wanted), fetched, job.kind, cancel).await?;
-    inner.forget_unindexed(id);
-    inner.config.indexed.tell(started.elapsed());
+    inner.visibility.forget_unindexed(id);
+    inner.config.indexed.observe(started.elapsed());
     crate::failpoint!("job-indexed");
     if inner.index.shard_of(id)?.symbols_pending(id) {
-        lock(&inner.symbols_pending).insert(id);
+        inner.backlog.maintenance.insert(id, ());
     }
-    inner.maintain.raise();
-    notices(inner, id, &outcome.notices).await?;
+    inner.backlog.maintenance.wake();
+    record_notices(inner, id, &outcome.notices).await?;
     inner.event(id, EventKind::Indexed, &summary(&outcome)).await;
     wanted.check(&outcome.revisions)?;
     if let Some(of) = wanted.grows_to(outcome.part) {
@@ -215,17 +192,16 @@ async fn index_fetched(
     let parts = inner.parts_of(&record, outcome.part, (job.kind, &outcome.revisions));
     let facts = IndexedFacts { revisions: outcome.revisions, document_count: outcome.documents };
     inner.catalog_of(id)?.set_indexed(id, &facts, parts.as_ref(), job.request).await?;
-    inner.complete_history(id);
+    inner.schedule_history_gaps(id);
     Ok(())
 }
 
-/// Records the size, default branch and licence of a fetched repository.
 async fn record_fetch(
     inner: &Inner,
     id: RepositoryId,
     fetched: &Arc<Fetched>,
 ) -> Result<(), ManagerError> {
-    notices(inner, id, &fetched.notices).await?;
+    record_notices(inner, id, &fetched.notices).await?;
     let shared = fetched.clone();
     let facts = blocking::run("inspect", move || {
         Ok(FetchedFacts {
@@ -245,7 +221,11 @@ async fn record_fetch(
 }
 
 /// Records each notice once, as most of them repeat with every sync.
-async fn notices(inner: &Inner, id: RepositoryId, all: &[String]) -> Result<(), ManagerError> {
+async fn record_notices(
+    inner: &Inner,
+    id: RepositoryId,
+    all: &[String],
+) -> Result<(), ManagerError> {
     if all.is_empty() {
         return Ok(());
     }
@@ -256,60 +236,9 @@ async fn notices(inner: &Inner, id: RepositoryId, all: &[String]) -> Result<(), 
     Ok(())
 }
 
-pub(super) async fn fetch(
-    inner: &Arc<Inner>,
-    record: &Record,
-    kind: JobKind,
-    cancel: &Arc<AtomicBool>,
-) -> Result<Fetched, ManagerError> {
-    let id = record.repository.id;
-    let (globs, url) = (record.repository.branches.clone(), record.repository.url.clone());
-    let (inner, cancel, runtime) = (inner.clone(), cancel.clone(), Handle::current());
-    if let Some(address) = url.strip_prefix(documents::SCHEME) {
-        let (address, record, reading) = (address.to_owned(), record.clone(), Arc::clone(&inner));
-        let (fetched, is_all) = blocking::run("read-documents", move || {
-            aeterna_index::yield_to_searches(reading.config.background_nice);
-            documents::fetch(&reading, &runtime, &record, &address, &cancel)
-        })
-        .await?;
-        if !is_all {
-            inner.request(id, JobKind::Sync).await?;
-        }
-        return Ok(fetched);
-    }
-    let tenant = record.repository.tenant.clone();
-    // The first attempt of a new indexing reuses the mirror; later attempts fetch everything again.
-    let anew = kind == JobKind::Reindex && record.repository.attempts > 0;
-    let fetch = move || {
-        aeterna_index::yield_to_searches(inner.config.background_nice);
-        // Local paths are checked on disk.
-        let url = RemoteUrl::parse_stored(&url, &inner.config.git)?;
-        let home = inner.mirror_path(id);
-        let temporary = inner.config.base_path.join(format!("tmp-{id}"));
-        let context = FetchContext {
-            config: &inner.config.git,
-            stop: &|| cancel.load(Ordering::Acquire),
-            report: &|progress| inner.report(id, progress),
-            location: url.to_string(),
-            started: Instant::now(),
-        };
-        let place = MirrorPlace { home: &home, temporary: &temporary };
-        let login = runtime.block_on(inner.remotes.login(&tenant, &url))?;
-        let remote = inner.remotes.remote(&url, login.as_ref());
-        let receive = || git::fetch_from(&remote, place, &globs, anew, &context);
-        let fetched = inner.remotes.observer.of("fetch", receive);
-        if fetched.is_err() {
-            git::remove_folder(&temporary)?;
-        }
-        Ok(fetched?)
-    };
-    let told = |error: &ManagerError| spans::failed(&tracing::Span::current(), error);
-    blocking::run("fetch", move || fetch().inspect_err(told)).await
-}
-
 async fn apply(
     inner: &Arc<Inner>,
-    (record, wanted): (&Record, &Wanted),
+    (record, wanted): (&Record, &IndexTarget),
     fetched: &Arc<Fetched>,
     kind: JobKind,
     cancel: &Arc<AtomicBool>,
@@ -319,7 +248,7 @@ async fn apply(
     let wanted = wanted.clone();
     blocking::run("index", move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
-        let indexing = Indexing {
+        let indexing = Indexer {
             inner: &inner,
             record: &record,
             wanted: &wanted,
@@ -347,9 +276,9 @@ fn summary(outcome: &indexing::Outcome) -> String {
 }
 
 async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError> {
-    // Hide the repository now if the answer to its removal was lost.
+    // The repository is still visible if the catalog's answer to its removal was lost.
     if let Some(record) = inner.catalog.record(id).await? {
-        inner.hide(&record.repository.tenant, id);
+        inner.visibility.hide(&record.repository.tenant, id);
     }
     let shared = inner.clone();
     blocking::run("remove", move || {
@@ -370,15 +299,14 @@ async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError
     }
     crate::failpoint!("remove-row");
     inner.catalog_of(id)?.delete(id).await?;
-    lock(&inner.symbols_pending).remove(&id);
-    lock(&inner.outdated).remove(&id);
-    inner.watchers.retain(|other| other != id);
-    inner.maintain.raise();
+    inner.backlog.maintenance.remove(id);
+    inner.visibility.clear_outdated(id);
+    inner.watchers.remove(id);
+    inner.backlog.maintenance.wake();
     Ok(())
 }
 
-/// Records a failure and plans the next attempt.
-async fn failed(
+async fn record_failure(
     inner: &Arc<Inner>,
     job: &Job,
     cancel: &AtomicBool,
@@ -388,16 +316,16 @@ async fn failed(
     if error.is_fenced() {
         return Err(error);
     }
-    let crowded = lock(&inner.running).get(&id).is_some_and(|running| running.crowded_out);
-    let crowded = inner.crowded().filter(|_| crowded && !inner.stopping());
-    if crowded.is_none() && cancel.load(Ordering::Acquire) || !inner.runs(id) {
+    let low_space = inner.running.is_cancelled_for_space(id);
+    let low_space = inner.pauses.low_space().filter(|_| low_space && !inner.stopping());
+    if low_space.is_none() && cancel.load(Ordering::Acquire) || !inner.owns_repository(id) {
         // The job was cancelled on purpose. It stays due for the next start, for the shard's next
         // owner, or as a removal.
         return Ok(());
     }
     let archive = inner.catalog.archive(id).await?.map(|archive| archive.phase);
-    let waits_for_room = crowded.is_some() || error.is_disk_full();
-    let (code, message) = match crowded {
+    let waits_for_room = low_space.is_some() || error.is_disk_full();
+    let (code, message) = match low_space {
         Some(pause) => (NEARLY_FULL, pause.reason),
         None => (error.code(), error.to_string()),
     };
@@ -405,7 +333,7 @@ async fn failed(
     spans::failed(&tracing::Span::current(), &error);
     let (attempts, next) = if waits_for_room {
         if code != NEARLY_FULL {
-            inner.pause(message.clone());
+            inner.pauses.begin_disk_full(message.clone());
         }
         let until = now() + duration_millis(inner.config.disk_full_pause);
         (job.attempts, Some(until))
@@ -430,7 +358,7 @@ async fn failed(
         }
         _ => {
             catalog.move_to(id, State::Error, &message).await?;
-            inner.note_failed(id);
+            inner.visibility.note_failed(id);
         }
     }
     let kind = if waits_for_room { EventKind::Paused } else { EventKind::Failed };

@@ -6,56 +6,55 @@ use std::time::{Duration, Instant};
 use aeterna_index::{IndexError, Maintenance};
 use tokio::runtime::Handle;
 
-use super::inner::{Inner, lock};
-use super::own_contents;
+use super::content_check;
+use super::inner::Inner;
 use crate::ManagerError;
 use crate::catalog::JobKind;
 use crate::repository::EventKind;
 
-/// Interval at which damage found by searches is handled.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Interval at which every shard is maintained even if nothing was indexed.
-const SWEEP_EVERY: Duration = Duration::from_secs(60);
-/// Interval at which memory freed by searches and jobs is returned to the system.
-const RELEASE_EVERY: Duration = Duration::from_secs(10);
-/// Delay after a failure.
-const AFTER_FAILURE: Duration = Duration::from_secs(5);
+const DAMAGE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+const MEMORY_RELEASE_INTERVAL: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
     aeterna_index::yield_to_searches(inner.config.background_nice);
     let mut swept = None::<Instant>;
     let mut released = Instant::now();
     while !inner.stopping() {
-        let woken = inner.maintain.wait(if swept.is_none() { Duration::ZERO } else { LOOK_EVERY });
+        let woken = inner.backlog.maintenance.wait(if swept.is_none() {
+            Duration::ZERO
+        } else {
+            DAMAGE_CHECK_INTERVAL
+        });
         if inner.stopping() {
             return;
         }
-        if woken || swept.is_none_or(|swept| swept.elapsed() >= SWEEP_EVERY) {
+        if woken || swept.is_none_or(|swept| swept.elapsed() >= SWEEP_INTERVAL) {
             if let Err(error) = sweep(inner, runtime) {
-                failed(inner, &error);
+                handle_failure(inner, &error);
             }
             swept = Some(Instant::now());
         }
-        if let Err(error) = damage(inner, runtime) {
+        if let Err(error) = reindex_damaged(inner, runtime) {
             tracing::error!(%error, "cannot record damage to the index");
         }
-        if released.elapsed() >= RELEASE_EVERY {
+        if released.elapsed() >= MEMORY_RELEASE_INTERVAL {
             aeterna_index::release_memory();
             released = Instant::now();
         }
     }
 }
 
-/// Maintains the shards until none has work left.
 fn sweep(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
-    for shard in inner.own_shards() {
-        own_contents::complete(inner, runtime, &shard)?;
+    for shard in inner.owned_shards() {
+        content_check::complete(inner, runtime, &shard)?;
     }
     let mut busy = true;
     while busy && !inner.stopping() {
         busy = false;
-        for shard in inner.own_shards() {
-            if inner.stopping() || inner.paused().is_some() {
+        for shard in inner.owned_shards() {
+            if inner.stopping() || inner.pauses.current().is_some() {
                 return Ok(());
             }
             match shard.maintain(&|| inner.stopping()) {
@@ -64,35 +63,33 @@ fn sweep(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
                 Err(error) => return Err(error.into()),
                 _ => {
                     busy = true;
-                    symbols_ready(inner, runtime)?;
+                    report_ready_symbols(inner, runtime)?;
                 }
             }
         }
     }
-    symbols_ready(inner, runtime)
+    report_ready_symbols(inner, runtime)
 }
 
-fn failed(inner: &Inner, error: &ManagerError) {
+fn handle_failure(inner: &Inner, error: &ManagerError) {
     if inner.stopping() || matches!(error, ManagerError::Index(IndexError::Cancelled)) {
         return;
     }
     if error.is_disk_full() {
-        inner.pause(error.to_string());
+        inner.pauses.begin_disk_full(error.to_string());
     } else {
         tracing::error!(%error, "maintenance of the index failed");
     }
-    inner.maintain.wait(AFTER_FAILURE);
-    inner.maintain.raise();
+    inner.backlog.maintenance.wait(RETRY_DELAY);
+    inner.backlog.maintenance.wake();
 }
 
-/// Reports repositories whose symbols became searchable.
-fn symbols_ready(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
-    let pending: Vec<_> = lock(&inner.symbols_pending).iter().copied().collect();
-    for id in pending {
+fn report_ready_symbols(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
+    for id in inner.backlog.maintenance.ids() {
         if inner.index.shard_of(id).is_ok_and(|shard| shard.symbols_pending(id)) {
             continue;
         }
-        lock(&inner.symbols_pending).remove(&id);
+        inner.backlog.maintenance.remove(id);
         runtime.block_on(async {
             inner.event(id, EventKind::SymbolsReady, "definitions can be searched").await;
             inner.publish(id).await
@@ -101,9 +98,8 @@ fn symbols_ready(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerErro
     Ok(())
 }
 
-/// Requests a new indexing of repositories with damaged files.
-fn damage(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
-    for shard in inner.own_shards() {
+fn reindex_damaged(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
+    for shard in inner.owned_shards() {
         for damage in shard.take_damage() {
             let file = damage.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
             tracing::error!(file, detail = damage.detail, "a file of the index is damaged");
@@ -113,7 +109,7 @@ fn damage(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
                 damage.detail
             );
             // If another node owns the shard now, it finds the damage itself.
-            for id in damage.repositories.into_iter().filter(|id| inner.runs(*id)) {
+            for id in damage.repositories.into_iter().filter(|id| inner.owns_repository(*id)) {
                 runtime.block_on(async {
                     inner.event(id, EventKind::Damaged, &message).await;
                     if inner.catalog.record(id).await?.is_some_and(|record| !record.removed) {

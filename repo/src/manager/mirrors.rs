@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
@@ -17,71 +17,24 @@ use gix::hash::ObjectId;
 use tokio::runtime::Handle;
 use tracing::field::Empty;
 
-use super::archiving;
-use super::inner::{Inner, lock};
+use super::backlog::MirrorWork;
+use super::inner::Inner;
 use crate::catalog::{ArchivePhase, JobKind, Record};
-use crate::cold_storage::{ColdError, ColdFile, ColdManifest, ColdStorage, Local, hash_file};
-use crate::git::{self, Contents, Git, GitError, Mirror, MirrorPlace, remove_folder};
-use crate::leftovers::{self, Own};
+use crate::cold_storage::{ColdError, ColdFile, ColdManifest, ColdStorage, LocalFile, hash_file};
+use crate::git::{self, BundleContents, Git, GitError, Mirror, MirrorPaths, remove_folder};
+use crate::leftovers::{self, ManagedFolder};
 use crate::repository::{EventKind, State};
 use crate::{ManagerError, spans};
 
-/// Maximum number of incremental bundles.
 const MAX_INCREMENTS: usize = 50;
-/// Size up to which incremental bundles are kept even if the full bundle is smaller.
+/// Incremental bundles are kept up to this total size, even if the full bundle is smaller.
 const SMALL_INCREMENTS: u64 = 1 << 20;
-/// Interval at which a wait checks for cancellation.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// Delay before failed work is retried.
-const AGAIN_AFTER: Duration = Duration::from_secs(60);
+const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// Files of a mirror beside its objects. Only shallow mirrors have the last one.
-const SMALL_FILES: [&str; 4] = ["packed-refs", "HEAD", "config", "shallow"];
+const METADATA_FILES: [&str; 4] = ["packed-refs", "HEAD", "config", "shallow"];
 /// File with object ids. The bundles hold these objects and everything that they refer to.
-const TIPS: &str = "tips";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MirrorWork {
-    Upload,
-    Restore,
-}
-
-/// Counts of mirrors that a node restored.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct RestoredMirrors {
-    /// Mirrors restored from bundles in cold storage.
-    pub from_bundles: u64,
-    /// Size of these bundles.
-    pub bundle_bytes: u64,
-    /// Mirrors fetched from the remote although the repository was already indexed.
-    pub cloned_again: u64,
-}
-
-#[derive(Debug, Default)]
-pub(crate) struct MirrorCounters {
-    from_bundles: AtomicU64,
-    bundle_bytes: AtomicU64,
-    cloned_again: AtomicU64,
-}
-
-impl MirrorCounters {
-    fn restored(&self, bytes: u64) {
-        self.from_bundles.fetch_add(1, Ordering::Relaxed);
-        self.bundle_bytes.fetch_add(bytes, Ordering::Relaxed);
-    }
-
-    pub(crate) fn cloned_again(&self) {
-        self.cloned_again.fetch_add(1, Ordering::Relaxed);
-    }
-
-    pub(crate) fn now(&self) -> RestoredMirrors {
-        let now = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        RestoredMirrors {
-            from_bundles: now(&self.from_bundles),
-            bundle_bytes: now(&self.bundle_bytes),
-            cloned_again: now(&self.cloned_again),
-        }
-    }
-}
+const TIPS_FILE: &str = "tips";
 
 pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
     let Some(cluster) = &inner.cluster else { return };
@@ -91,34 +44,34 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
         return;
     }
     let mut failed = BTreeMap::new();
-    let (mut strangers, mut looked) = (BTreeSet::new(), Instant::now());
+    let (mut foreign, mut looked) = (BTreeSet::new(), Instant::now());
     let mut tried = Instant::now();
     while !inner.stopping() {
-        if tried.elapsed() >= AGAIN_AFTER {
-            failed.into_iter().for_each(|(id, work)| inner.work_on_mirror(id, work));
+        if tried.elapsed() >= RETRY_DELAY {
+            failed.into_iter().for_each(|(id, work)| inner.schedule_mirror_work(id, work));
             (failed, tried) = (BTreeMap::new(), Instant::now());
         }
         if looked.elapsed() >= cluster.config.mirrors_every {
-            strangers = remove_strangers(inner, runtime, &strangers).unwrap_or_else(|error| {
+            foreign = remove_foreign_mirrors(inner, runtime, &foreign).unwrap_or_else(|error| {
                 tracing::warn!(%error, "cannot remove mirrors of shards owned by other nodes");
                 BTreeSet::new()
             });
             looked = Instant::now();
         }
         let Some((id, work)) = next(inner) else {
-            inner.mirrors.wait(AGAIN_AFTER.min(cluster.config.mirrors_every));
+            inner.backlog.mirrors.wait(RETRY_DELAY.min(cluster.config.mirrors_every));
             continue;
         };
         let span = tracing::info_span!(parent: None, "mirror", repository = %id, trace_id = Empty);
-        let span = spans::begun(span, "mirror").entered();
+        let span = spans::begin_trace(span, "mirror").entered();
         let cold = cluster.config.cold.clone();
-        let mirrors = Mirrors { inner, runtime, cold: &cold, id };
+        let mirrors = MirrorBackup { inner, runtime, cold: &cold, id };
         let done = match work {
             MirrorWork::Upload => mirrors.upload(),
-            MirrorWork::Restore => mirrors.bring_back(),
+            MirrorWork::Restore => mirrors.restore_or_fetch(),
         };
         match done {
-            Err(ManagerError::Git(GitError::Cancelled)) if inner.crowded().is_some() => {
+            Err(ManagerError::Git(GitError::Cancelled)) if inner.pauses.low_space().is_some() => {
                 failed.insert(id, work);
             }
             Ok(()) | Err(ManagerError::Git(GitError::Cancelled)) => {}
@@ -132,78 +85,65 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
     }
 }
 
-impl Inner {
-    /// Schedules work on a mirror. Does nothing outside of a cluster.
-    pub(crate) fn work_on_mirror(&self, id: RepositoryId, work: MirrorWork) {
-        if self.cluster.is_some() {
-            lock(&self.mirrors_pending).insert(id, work);
-            self.mirrors.raise();
-        }
-    }
-}
-
-/// Takes the next work whose shard is served. Other work waits for its shard; all of it waits while
-/// the disk is full.
+/// Work waits in the queue until its shard is served, and while the disk is full.
 fn next(inner: &Inner) -> Option<(RepositoryId, MirrorWork)> {
-    if inner.paused().is_some() {
+    if inner.pauses.current().is_some() {
         return None;
     }
-    let mut pending = lock(&inner.mirrors_pending);
-    let id = *pending.keys().find(|id| inner.runs(**id))?;
-    pending.remove_entry(&id)
+    inner.backlog.mirrors.take_first(|id| inner.owns_repository(id))
 }
 
 /// Removes mirrors of shards that this node held neither at the previous check nor now, so that a
 /// shard that returns soon finds its mirrors. Mirrors that the catalog lacks stay. Returns the
 /// remaining mirrors of other shards.
-fn remove_strangers(
+fn remove_foreign_mirrors(
     inner: &Inner,
     runtime: &Handle,
     before: &BTreeSet<RepositoryId>,
 ) -> Result<BTreeSet<RepositoryId>, ManagerError> {
     let base = &inner.config.base_path;
-    let mut strangers = BTreeMap::new();
-    for (path, own) in leftovers::in_folder(base).map_err(GitError::io("cannot list", base))? {
-        if let Own::Mirror(id) = own
+    let mut foreign = BTreeMap::new();
+    for (path, own) in
+        leftovers::managed_folders(base).map_err(GitError::io("cannot list", base))?
+    {
+        if let ManagedFolder::Mirror(id) = own
             && inner.catalog_of(id).is_err()
         {
-            strangers.insert(id, path);
+            foreign.insert(id, path);
         }
     }
-    let ids: Vec<RepositoryId> = strangers.keys().copied().collect();
+    let ids: Vec<RepositoryId> = foreign.keys().copied().collect();
     let known = runtime.block_on(inner.catalog.known(&ids))?;
     for id in ids.iter().filter(|id| before.contains(*id) && known.contains_key(*id)) {
         tracing::info!(repository = %id, "removing the mirror of another node's shard");
-        strangers.remove(id).as_deref().map(remove_folder).transpose()?;
+        foreign.remove(id).as_deref().map(remove_folder).transpose()?;
     }
-    Ok(strangers.into_keys().collect())
+    Ok(foreign.into_keys().collect())
 }
 
-/// Mirror of a repository, on disk and in cold storage.
-pub(crate) struct Mirrors<'a> {
+pub(crate) struct MirrorBackup<'a> {
     pub(crate) inner: &'a Inner,
     pub(crate) runtime: &'a Handle,
     pub(crate) cold: &'a ColdStorage,
     pub(crate) id: RepositoryId,
 }
 
-/// Basis of the next bundle.
-struct Plan {
+struct BundlePlan {
     /// Stored bundles to keep, in the order of their names.
     kept: BTreeMap<String, ColdFile>,
     without: Vec<ObjectId>,
 }
 
-impl Mirrors<'_> {
-    fn stop(&self) -> bool {
-        self.inner.stopping() || !self.inner.runs(self.id)
+impl MirrorBackup<'_> {
+    fn should_stop(&self) -> bool {
+        self.inner.stopping() || !self.inner.owns_repository(self.id)
     }
 
     pub(super) fn with_git<T>(
         &self,
         work: impl FnOnce(&Git<'_>) -> Result<T, GitError>,
     ) -> Result<T, GitError> {
-        let stop = || self.stop();
+        let stop = || self.should_stop();
         let config = &self.inner.config.git;
         work(&Git { program: &config.git_program, timeout: config.bundle_timeout, stop: &stop })
     }
@@ -218,8 +158,8 @@ impl Mirrors<'_> {
             loop {
                 tokio::select! {
                     done = &mut work => return Ok(done?),
-                    () = tokio::time::sleep(LOOK_EVERY) => {
-                        if self.stop() {
+                    () = tokio::time::sleep(CANCEL_CHECK_INTERVAL) => {
+                        if self.should_stop() {
                             return Err(GitError::Cancelled.into());
                         }
                     }
@@ -229,7 +169,7 @@ impl Mirrors<'_> {
     }
 
     /// Returns a folder for temporary files, which the next start removes if it is left over.
-    pub(super) fn workplace(&self, what: &str) -> PathBuf {
+    pub(super) fn temporary_folder(&self, what: &str) -> PathBuf {
         self.inner.config.base_path.join(format!("tmp-{}.{what}", self.id))
     }
 
@@ -245,41 +185,41 @@ impl Mirrors<'_> {
             return Ok(());
         }
         let Some(mirror) = Mirror::open(&self.inner.mirror_path(self.id))? else { return Ok(()) };
-        let folder = self.workplace("bundle");
+        let folder = self.temporary_folder("bundle");
         remove_folder(&folder)?;
         let uploaded = self.upload_from(&mirror, &folder, held.epoch);
         remove_folder(&folder)?;
         uploaded?;
         let archive = self.runtime.block_on(self.inner.catalog.archive(self.id))?;
         if archive.is_some_and(|archive| archive.phase == ArchivePhase::Restored) {
-            self.runtime.block_on(archiving::discard(self.inner, self.id));
+            self.runtime.block_on(discard_archive(self.inner, self.id));
         }
         Ok(())
     }
 
     fn upload_from(&self, mirror: &Mirror, folder: &Path, epoch: u64) -> Result<(), ManagerError> {
-        copy_small_files(mirror, folder)?;
+        copy_metadata_files(mirror, folder)?;
         let refs = refs_with_objects(mirror)?;
         let mut tips: Vec<ObjectId> = refs.iter().map(|(_, id)| *id).collect();
         tips.sort();
         tips.dedup();
         let text: String = tips.iter().map(|id| format!("{id}\n")).collect();
-        let path = folder.join(TIPS);
+        let path = folder.join(TIPS_FILE);
         fs::write(&path, text).map_err(GitError::io("cannot write", path))?;
         let before = self.wait(self.cold.newest_mirror(self.id.0))?;
         if before.as_ref().is_some_and(|before| is_same(folder, before)) {
             return Ok(());
         }
         let mut plan = self.plan(mirror, folder, before.as_ref())?;
-        let name = |plan: &Plan| format!("{:06}.bundle", plan.kept.len());
-        let contents = Contents { refs, without: std::mem::take(&mut plan.without) };
+        let name = |plan: &BundlePlan| format!("{:06}.bundle", plan.kept.len());
+        let contents = BundleContents { refs, without: std::mem::take(&mut plan.without) };
         let into = folder.join(name(&plan));
         let made = self.with_git(|git| git.create_bundle(mirror, &contents, &into));
         match made {
             // The mirror may lack the objects that the increment builds on. Create a full bundle instead.
             Err(GitError::Bundle { .. }) if !plan.kept.is_empty() => {
                 plan.kept.clear();
-                let contents = Contents { without: Vec::new(), ..contents };
+                let contents = BundleContents { without: Vec::new(), ..contents };
                 let into = folder.join(name(&plan));
                 self.with_git(|git| git.create_bundle(mirror, &contents, &into))?;
             }
@@ -301,10 +241,11 @@ impl Mirrors<'_> {
         mirror: &Mirror,
         folder: &Path,
         before: Option<&ColdManifest>,
-    ) -> Result<Plan, ManagerError> {
-        let mut plan = Plan { kept: BTreeMap::new(), without: Vec::new() };
+    ) -> Result<BundlePlan, ManagerError> {
+        let mut plan = BundlePlan { kept: BTreeMap::new(), without: Vec::new() };
         let files = before.and_then(|before| before.files.as_ref());
-        let Some((files, tips)) = files.and_then(|files| Some((files, files.get(TIPS)?))) else {
+        let Some((files, tips)) = files.and_then(|files| Some((files, files.get(TIPS_FILE)?)))
+        else {
             return Ok(plan);
         };
         let bundles: BTreeMap<String, ColdFile> = files
@@ -336,18 +277,20 @@ impl Mirrors<'_> {
         Ok(plan)
     }
 
-    /// Restores a missing mirror, or requests a fetch if cold storage cannot provide it.
-    fn bring_back(&self) -> Result<(), ManagerError> {
-        let Some(cancel) = self.inner.begin(self.id, true) else {
+    fn restore_or_fetch(&self) -> Result<(), ManagerError> {
+        let Some(cancel) = self.inner.begin_job(self.id, true) else {
             // The running job restores the mirror itself.
             return Ok(());
         };
-        let restored = if self.stop() { Ok(true) } else { self.restore(&cancel) };
-        self.inner.end(self.id);
-        if !restored? && !self.inner.mirror_path(self.id).exists() && self.inner.runs(self.id) {
+        let restored = if self.should_stop() { Ok(true) } else { self.restore(&cancel) };
+        self.inner.end_job(self.id);
+        if !restored?
+            && !self.inner.mirror_path(self.id).exists()
+            && self.inner.owns_repository(self.id)
+        {
             self.runtime.block_on(self.inner.request(self.id, JobKind::Sync))?;
         }
-        self.inner.read_history(self.id);
+        self.inner.schedule_history(self.id);
         Ok(())
     }
 
@@ -360,7 +303,7 @@ impl Mirrors<'_> {
         }
         let Some(files) = self.stored_files()? else { return Ok(false) };
         let temporary = self.inner.config.base_path.join(format!("tmp-{}", self.id));
-        let place = MirrorPlace { home: &home, temporary: &temporary };
+        let place = MirrorPaths { home: &home, temporary: &temporary };
         let started = Instant::now();
         match self.restore_into(place, &files, cancel) {
             Ok(()) => {
@@ -374,10 +317,10 @@ impl Mirrors<'_> {
                 Ok(true)
             }
             Err(ManagerError::Cold(error)) if error.is_lost() => {
-                self.lost(&temporary, &error.to_string())
+                self.report_lost(&temporary, &error.to_string())
             }
             Err(ManagerError::Git(error @ GitError::Bundle { .. })) => {
-                self.lost(&temporary, &error.to_string())
+                self.report_lost(&temporary, &error.to_string())
             }
             Err(error) => {
                 remove_folder(&temporary)?;
@@ -386,7 +329,6 @@ impl Mirrors<'_> {
         }
     }
 
-    /// Returns the files of the mirror in cold storage, or those of its archive.
     fn stored_files(&self) -> Result<Option<BTreeMap<String, ColdFile>>, ManagerError> {
         // Further parts use the mirror of the first part.
         let record = self.runtime.block_on(self.inner.catalog.record(self.id))?;
@@ -414,7 +356,7 @@ impl Mirrors<'_> {
         }
     }
 
-    fn lost(&self, temporary: &Path, why: &str) -> Result<bool, ManagerError> {
+    fn report_lost(&self, temporary: &Path, why: &str) -> Result<bool, ManagerError> {
         remove_folder(temporary)?;
         let message = format!("its mirror cannot be restored ({why}); it is fetched again");
         self.runtime.block_on(self.inner.event(self.id, EventKind::Damaged, &message));
@@ -423,15 +365,15 @@ impl Mirrors<'_> {
 
     fn restore_into(
         &self,
-        place: MirrorPlace<'_>,
+        place: MirrorPaths<'_>,
         files: &BTreeMap<String, ColdFile>,
         cancel: &AtomicBool,
     ) -> Result<(), ManagerError> {
         remove_folder(place.temporary)?;
-        let small = self.workplace("small");
+        let small = self.temporary_folder("small");
         remove_folder(&small)?;
         fs::create_dir_all(&small).map_err(GitError::io("cannot create", &small))?;
-        for name in SMALL_FILES {
+        for name in METADATA_FILES {
             if let Some(file) = files.get(name) {
                 self.wait(self.cold.restore_mirror_file(file, &small.join(name)))?;
             }
@@ -439,7 +381,7 @@ impl Mirrors<'_> {
         let (mirror, refs) = Mirror::create_like(place.temporary, &small)?;
         remove_folder(&small)?;
         for (name, file) in files.iter().filter(|(name, _)| name.ends_with(".bundle")) {
-            if cancel.load(Ordering::Acquire) || self.stop() {
+            if cancel.load(Ordering::Acquire) || self.should_stop() {
                 return Err(GitError::Cancelled.into());
             }
             let bundle = place.temporary.join(name);
@@ -448,7 +390,7 @@ impl Mirrors<'_> {
             if let Some(file) = files.get(&*index.to_string_lossy()) {
                 let index = place.temporary.join(index);
                 self.wait(self.cold.restore_mirror_file(file, &index))?;
-                git::place_pack(&bundle, &index, &mirror)?;
+                git::install_pack(&bundle, &index, &mirror)?;
             } else {
                 self.with_git(|git| git.unbundle(&mirror, &bundle))?;
             }
@@ -462,10 +404,9 @@ impl Mirrors<'_> {
     }
 }
 
-/// Copies the files of a mirror beside its objects to a new folder.
-pub(super) fn copy_small_files(mirror: &Mirror, folder: &Path) -> Result<(), GitError> {
+pub(super) fn copy_metadata_files(mirror: &Mirror, folder: &Path) -> Result<(), GitError> {
     fs::create_dir_all(folder).map_err(GitError::io("cannot create", folder))?;
-    for name in SMALL_FILES {
+    for name in METADATA_FILES {
         match fs::copy(mirror.path().join(name), folder.join(name)) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
             copied => drop(copied.map_err(GitError::io("cannot copy", mirror.path()))?),
@@ -499,7 +440,7 @@ pub(super) fn refs_with_objects(mirror: &Mirror) -> Result<Vec<(BString, ObjectI
 /// Whether cold storage already has the state that the small files in `folder` describe.
 fn is_same(folder: &Path, before: &ColdManifest) -> bool {
     let Some(files) = &before.files else { return false };
-    SMALL_FILES.iter().chain([&TIPS]).all(|name| match files.get(*name) {
+    METADATA_FILES.iter().chain([&TIPS_FILE]).all(|name| match files.get(*name) {
         Some(file) => is_file(folder, name, file),
         None => !folder.join(name).exists(),
     })
@@ -509,13 +450,28 @@ fn is_file(folder: &Path, name: &str, file: &ColdFile) -> bool {
     hash_file(&folder.join(name), file.bytes).is_ok_and(|hash| hash == file.sha256)
 }
 
-pub(super) fn files_of(folder: &Path) -> Result<Vec<Local>, ManagerError> {
+pub(super) fn files_of(folder: &Path) -> Result<Vec<LocalFile>, ManagerError> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).map_err(GitError::io("cannot list", folder))? {
         let entry = entry.map_err(GitError::io("cannot list", folder))?;
         let path = entry.path();
         let bytes = entry.metadata().map_err(GitError::io("cannot read", &path))?.len();
-        files.push(Local { name: entry.file_name().to_string_lossy().into_owned(), path, bytes });
+        files.push(LocalFile {
+            name: entry.file_name().to_string_lossy().into_owned(),
+            path,
+            bytes,
+        });
     }
     Ok(files)
+}
+
+/// Removes the archive of a repository that is searchable again. The next sync retries a failure.
+pub(super) async fn discard_archive(inner: &Inner, id: RepositoryId) {
+    let discarded = async {
+        inner.archives()?.remove_archives(id.0, "").await?;
+        Ok::<(), ManagerError>(inner.catalog_of(id)?.forget_archive(id).await?)
+    };
+    if let Err(error) = discarded.await {
+        tracing::warn!(repository = %id, %error, "cannot remove the archive of a restored repository");
+    }
 }

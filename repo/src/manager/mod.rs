@@ -3,81 +3,97 @@
 //! A job is a row of the catalog from its request until it is done, so a restart continues it. Long
 //! work runs on separate threads, see `blocking`.
 
-mod archives;
+mod archive_requests;
 mod archiving;
+mod backlog;
 mod browse;
-mod choices;
-mod cluster;
+mod content_check;
+mod copies;
+mod counters;
+mod document_source;
 mod documents;
-mod freshness;
+mod fetching;
 mod history;
+mod importer;
 mod indexing;
 mod inner;
 mod job;
 mod maintenance;
 mod mirrors;
-mod names;
 mod operations;
-mod own_contents;
 mod parts;
-mod recent;
+mod pauses;
+mod polling;
+mod query_cache;
 mod reconcile;
+mod remote_access;
 mod remotes;
-mod replicas;
+mod running;
 mod scheduler;
+mod shard_backend;
 mod shards;
+mod shutdown;
+mod status;
 mod types;
-mod unindexed;
+mod update;
 mod usage;
+mod validation;
+mod visibility;
 mod watchers;
 mod watermark;
 mod wiki;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
 use aeterna_access::Caller;
 use aeterna_access::credential::IdentityStore;
-use aeterna_index::search::Visible;
+use aeterna_index::search::{UnindexedRepository, Visible};
 use aeterna_index::{RepositoryId, ShardSet};
-use tokio::sync::watch;
+use parking_lot::Mutex;
 use tokio::task::JoinHandle;
-use uuid::Uuid;
 
-pub use documents::{
+pub use counters::RestoredMirrors;
+pub use document_source::{
     ACCOUNT_BRANCHES, DocumentSink, DocumentSource, Documents, ISSUE_BRANCHES, SCHEME as DOCUMENTS,
+    Wiki,
 };
-pub use mirrors::RestoredMirrors;
 pub use operations::{ForgeFacts, NewUrl, Operations};
-pub use parts::PlaceParts;
-pub use remotes::{RemoteAccess, RemoteCall, RemoteObserver};
+pub use remote_access::{RemoteAccess, RemoteCall, RemoteObserver};
 pub use types::{
-    AddRepository, Added, FileContent, Health, ListFilter, NotIndexed, Pause, TreeEntry, TreeKind,
+    AddRepository, Added, FileContent, Health, IdleDays, ListFilter, NotIndexed, PartPlacer, Pause,
+    TreeEntry, TreeKind,
 };
-pub use usage::IdleDays;
-pub use wiki::Wiki;
 
-use self::inner::{Inner, lock};
+use self::inner::Inner;
+use self::query_cache::QueryCache;
 use crate::ManagerError;
 use crate::blocking;
 use crate::catalog::{Catalog, CatalogError};
 use crate::config::ManagerConfig;
-use crate::repository::{Event, Repository, State};
-pub use crate::shards::{Activated, Following, HeldShard, SearchedCopy, ShardSource, ShardState};
+use crate::repository::State;
+pub use crate::shards::{
+    Activated, CopyStatus, SearchedCopy, ShardSource, ShardState, ShardStatus,
+};
 
-/// Time without an answer after which the catalog counts as unavailable.
-const CATALOG_PATIENCE: Duration = Duration::from_secs(2);
-/// Maximum wait for cancelled work during a shutdown.
-const SHUTDOWN_WAIT: Duration = Duration::from_secs(20);
+#[doc(hidden)]
+pub use crate::compat::manager::*;
 
-/// Access to all repositories of a node.
+const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Names of tasks and threads that panicked.
+type FailedTasks = Arc<Mutex<Vec<String>>>;
+
 pub struct RepoManager {
     inner: Arc<Inner>,
+    state_counts: QueryCache<Vec<(State, u64)>>,
+    failed_tasks: FailedTasks,
     tasks: Mutex<Vec<JoinHandle<()>>>,
-    /// Threads for low-priority background work.
     threads: Mutex<Vec<thread::JoinHandle<()>>>,
 }
 
@@ -91,7 +107,6 @@ impl RepoManager {
         Self::open_with(config, RemoteAccess::default()).await
     }
 
-    /// Like [`RepoManager::open`], with credentials and address restrictions for remotes.
     pub async fn open_with(
         config: ManagerConfig,
         remotes: RemoteAccess,
@@ -112,154 +127,55 @@ impl RepoManager {
             catalog.join_cluster(cluster.cluster, cluster.shards, number_of).await?;
         }
         let inner = Arc::new(Inner::new(config, remotes, catalog, Arc::new(index)));
-        own_contents::check_first(&inner, inner.index.shards()).await?;
+        content_check::check_before_serving(&inner, inner.index.shards()).await?;
         match is_emptied {
             // Reconciling would delete the mirrors and the index to match the empty catalog.
             // Searches go on as if the catalog were unavailable.
             true => tracing::error!("{}", CatalogError::Emptied),
             false => reconcile::reconcile(&inner).await?,
         }
+        let failed = FailedTasks::default();
         let threads = vec![
-            start_thread("maintenance", &inner, maintenance::run)?,
-            start_thread("history", &inner, history::run)?,
-            start_thread("mirrors", &inner, mirrors::run)?,
+            start_thread("maintenance", &inner, &failed, maintenance::run)?,
+            start_thread("history", &inner, &failed, history::run)?,
+            start_thread("mirrors", &inner, &failed, mirrors::run)?,
         ];
         let tasks = vec![
-            start_task("scheduler", &inner, scheduler::run(inner.clone())),
-            start_task("uploads", &inner, uploads(inner.clone())),
-            start_task("replicas", &inner, copies(inner.clone())),
-            start_task("comparison", &inner, replicas::run(inner.clone())),
-            start_task("freshness", &inner, freshness::run(inner.clone())),
-            start_task("watermark", &inner, watermark::run(inner.clone())),
-            start_task("usage", &inner, usage::run(inner.clone())),
+            start_task("scheduler", &failed, scheduler::run(inner.clone())),
+            start_task("uploads", &failed, uploads(inner.clone())),
+            start_task("replicas", &failed, follow_copies(inner.clone())),
+            start_task("comparison", &failed, copies::run(inner.clone())),
+            start_task("freshness", &failed, polling::run(inner.clone())),
+            start_task("watermark", &failed, watermark::run(inner.clone())),
+            start_task("usage", &failed, usage::run(inner.clone())),
         ];
-        Ok(Arc::new(Self { inner, tasks: Mutex::new(tasks), threads: Mutex::new(threads) }))
+        Ok(Arc::new(Self {
+            inner,
+            state_counts: QueryCache::default(),
+            failed_tasks: failed,
+            tasks: Mutex::new(tasks),
+            threads: Mutex::new(threads),
+        }))
     }
 
     pub fn for_caller<'a>(&'a self, caller: &'a Caller) -> Operations<'a> {
         Operations::new(self, caller)
     }
 
-    /// Adds a repository and starts to index it. Returns the existing repository if the URL is already added.
-    ///
-    /// # Errors
-    /// Fails if the URL, the name or a glob is invalid, or if another URL has the name.
-    pub async fn add(&self, add: AddRepository) -> Result<Added, ManagerError> {
-        self.add_as(RepositoryId(Uuid::now_v7()), add).await
-    }
-
-    /// Like [`RepoManager::add`], with the id for a new repository. In a cluster the id determines
-    /// the shard, and thus the node to ask.
-    ///
-    /// # Errors
-    /// Fails with `shard-not-held` if another node holds the shard.
-    pub async fn add_as(
-        &self,
-        id: RepositoryId,
-        add: AddRepository,
-    ) -> Result<Added, ManagerError> {
-        let AddRepository { tenant, url, name, branches } = add;
-        self.for_tenant(&tenant).add_as(id, NewUrl { url, name, branches }).await
-    }
-
-    /// Lists the matching repositories of a tenant, by name.
-    pub async fn list(&self, filter: &ListFilter) -> Result<Vec<Repository>, ManagerError> {
-        self.for_tenant(&filter.tenant).list(filter.clone()).await
-    }
-
-    pub async fn get(&self, tenant: &str, id: RepositoryId) -> Result<Repository, ManagerError> {
-        self.for_tenant(tenant).get(id).await
-    }
-
-    /// Finds a repository of a tenant by id, name or URL.
-    pub async fn resolve(&self, tenant: &str, what: &str) -> Result<Repository, ManagerError> {
-        self.for_tenant(tenant).resolve(what).await
-    }
-
-    /// Requests a fetch and the indexing of changes. Repeated requests result in one job.
-    pub async fn sync(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        self.for_tenant(&self.tenant_of(id).await?).sync(id).await
-    }
-
-    /// Requests a fetch and a complete new indexing. The old contents stay searchable until it is done.
-    pub async fn reindex(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        self.for_tenant(&self.tenant_of(id).await?).reindex(id).await
-    }
-
-    /// Hides a repository at once and cancels its job. Its files are deleted in the background.
-    pub async fn remove(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        self.for_tenant(&self.tenant_of(id).await?).remove(id).await
-    }
-
-    /// Returns the newest events of a repository, newest first.
-    pub async fn events(&self, id: RepositoryId, limit: u32) -> Result<Vec<Event>, ManagerError> {
-        self.for_tenant(&self.tenant_of(id).await?).events(id, limit).await
-    }
-
-    /// Lists files whose content or symbols are not in the index, by path, starting after the path `after`.
-    pub async fn not_indexed(
-        &self,
-        id: RepositoryId,
-        after: Option<Vec<u8>>,
-        limit: usize,
-    ) -> Result<Vec<NotIndexed>, ManagerError> {
-        self.for_tenant(&self.tenant_of(id).await?).not_indexed(id, after, limit).await
-    }
-
-    /// Reads a file. `revision` is an indexed branch or tag, or at least seven digits of its commit
-    /// id; `None` means the default branch.
-    pub async fn file(
-        &self,
-        id: RepositoryId,
-        revision: Option<&str>,
-        path: &[u8],
-    ) -> Result<FileContent, ManagerError> {
-        self.for_tenant(&self.tenant_of(id).await?).file(id, revision, path).await
-    }
-
-    /// Lists the entries of a folder, by name. `revision` is as in [`RepoManager::file`]; the empty
-    /// path is the root.
-    pub async fn tree(
-        &self,
-        id: RepositoryId,
-        revision: Option<&str>,
-        path: &[u8],
-    ) -> Result<Vec<TreeEntry>, ManagerError> {
-        self.for_tenant(&self.tenant_of(id).await?).tree(id, revision, path).await
-    }
-
-    /// Returns a channel with the repository's current and future states. It closes when the
-    /// repository is removed.
-    pub async fn watch(
-        &self,
-        id: RepositoryId,
-    ) -> Result<watch::Receiver<Repository>, ManagerError> {
-        self.for_tenant(&self.tenant_of(id).await?).watch(id).await
-    }
-
-    /// Counts the repositories of all tenants by state.
     pub async fn count_by_state(&self) -> Result<Vec<(State, u64)>, ManagerError> {
-        let counts = self.inner.counts.get(|_| true, self.inner.catalog.count_by_state()).await?;
+        let counts = self.state_counts.get(|_| true, self.inner.catalog.count_by_state()).await?;
         Ok(counts.to_vec())
     }
 
-    fn for_tenant<'a>(&'a self, tenant: &'a str) -> Operations<'a> {
+    /// Like [`Self::for_caller`], for work that no principal has requested.
+    pub fn for_tenant<'a>(&'a self, tenant: &'a str) -> Operations<'a> {
         Operations { manager: self, tenant, by: None }
-    }
-
-    /// Returns the tenant of a repository. For callers that check permissions themselves.
-    async fn tenant_of(&self, id: RepositoryId) -> Result<String, ManagerError> {
-        self.check_running()?;
-        let record = self.inner.catalog.record(id).await?.filter(|record| !record.removed);
-        let record = record.ok_or_else(|| ManagerError::NotFound { what: id.to_string() })?;
-        Ok(record.repository.tenant)
     }
 
     pub fn catalog(&self) -> &Catalog {
         &self.inner.catalog
     }
 
-    /// Returns the credentials of remotes, if the manager was opened with some.
     pub fn identities(&self) -> Option<&IdentityStore> {
         self.inner.remotes.identities.as_deref()
     }
@@ -268,34 +184,41 @@ impl RepoManager {
         &self.inner.index
     }
 
-    /// Returns the repositories of a tenant that searches may see.
     pub fn visible(&self, tenant: &str) -> Visible {
-        self.inner.visible(tenant)
+        self.inner.visibility.of_tenant(tenant)
+    }
+
+    /// Returns the repositories of this node's shards that are not indexed, for
+    /// [`SearchRequest::unindexed`](aeterna_index::search::SearchRequest::unindexed). Must be
+    /// called after [`RepoManager::visible`].
+    pub fn unindexed(&self) -> Arc<BTreeMap<RepositoryId, UnindexedRepository>> {
+        self.inner.visibility.unindexed()
     }
 
     pub async fn health(&self) -> Health {
         // Health checks need an answer before the database's own timeouts end.
-        let jobs = tokio::time::timeout(CATALOG_PATIENCE, self.inner.catalog.count_jobs()).await;
+        let jobs =
+            tokio::time::timeout(HEALTH_CHECK_TIMEOUT, self.inner.catalog.count_jobs()).await;
         let jobs = jobs.ok().and_then(Result::ok);
-        let running = lock(&self.inner.running).len();
+        let running = self.inner.running.count();
         Health {
             catalog: jobs.is_some(),
-            failed_tasks: lock(&self.inner.failed_tasks).clone(),
-            paused: self.inner.paused(),
+            failed_tasks: self.failed_tasks.lock().clone(),
+            paused: self.inner.pauses.current(),
             running,
             waiting: jobs.map_or(0, |jobs| jobs.saturating_sub(running)),
         }
     }
 
-    fn check_running(&self) -> Result<(), ManagerError> {
+    pub(crate) fn check_running(&self) -> Result<(), ManagerError> {
         if self.inner.stopping() { Err(ManagerError::ShuttingDown) } else { Ok(()) }
     }
 
     /// Cancels all work, which continues at the next start, and closes the catalog.
     pub async fn shutdown(&self) {
         self.inner.stop();
-        let tasks = std::mem::take(&mut *lock(&self.tasks));
-        let threads = std::mem::take(&mut *lock(&self.threads));
+        let tasks = std::mem::take(&mut *self.tasks.lock());
+        let threads = std::mem::take(&mut *self.threads.lock());
         let stopped = async {
             for task in tasks {
                 if let Err(error) = task.await {
@@ -310,7 +233,7 @@ impl RepoManager {
                 }
             }
         };
-        if tokio::time::timeout(SHUTDOWN_WAIT, stopped).await.is_err() {
+        if tokio::time::timeout(SHUTDOWN_TIMEOUT, stopped).await.is_err() {
             tracing::warn!("some work did not stop in time; it continues at the next start");
         }
         self.inner.catalog.close().await;
@@ -335,7 +258,7 @@ async fn uploads(inner: Arc<Inner>) {
     }
 }
 
-async fn copies(inner: Arc<Inner>) {
+async fn follow_copies(inner: Arc<Inner>) {
     if let Some(shards) = inner.cluster.clone() {
         crate::shards::follow(inner, shards).await;
     }
@@ -344,7 +267,7 @@ async fn copies(inner: Arc<Inner>) {
 /// Whether the catalog has no cluster although cold storage has shards, as after the loss of its database.
 async fn is_emptied(catalog: &Catalog, config: &ManagerConfig) -> Result<bool, ManagerError> {
     let Some(cluster) = &config.cluster else { return Ok(false) };
-    // The second query notices a cluster that another node founded after the first one.
+    // The second query notices a cluster that another node has founded meanwhile.
     Ok(!catalog.has_cluster().await?
         && !cluster.cold.shards().await?.is_empty()
         && !catalog.has_cluster().await?)
@@ -358,17 +281,18 @@ fn create_folder(path: &Path) -> Result<(), ManagerError> {
     })
 }
 
-/// Starts a thread. [`Health`] reports it if it panics.
 fn start_thread(
     name: &'static str,
     inner: &Arc<Inner>,
+    failed: &FailedTasks,
     run: fn(&Arc<Inner>, &tokio::runtime::Handle),
 ) -> Result<thread::JoinHandle<()>, ManagerError> {
+    let failed = failed.clone();
     let (inner, runtime) = (inner.clone(), tokio::runtime::Handle::current());
     let work = move || {
         let run = std::panic::AssertUnwindSafe(|| run(&inner, &runtime));
         if std::panic::catch_unwind(run).is_err() {
-            lock(&inner.failed_tasks).push(name.to_owned());
+            failed.lock().push(name.to_owned());
         }
     };
     thread::Builder::new().name(name.to_owned()).spawn(work).map_err(|source| ManagerError::Io {
@@ -378,17 +302,16 @@ fn start_thread(
     })
 }
 
-/// Starts a task. [`Health`] reports it if it panics.
 fn start_task(
     name: &'static str,
-    inner: &Arc<Inner>,
+    failed: &FailedTasks,
     task: impl Future<Output = ()> + Send + 'static,
 ) -> JoinHandle<()> {
-    let inner = inner.clone();
+    let failed = failed.clone();
     tokio::spawn(async move {
         if let Err(error) = tokio::spawn(task).await {
             tracing::error!(name, %error, "repository manager task failed");
-            lock(&inner.failed_tasks).push(name.to_owned());
+            failed.lock().push(name.to_owned());
         }
     })
 }

@@ -6,11 +6,11 @@ use aeterna_index::search::Visible;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use super::browse::Reading;
-use super::names::{check_globs, check_name, shortened};
+use super::browse::ReadRequest;
+use super::validation::{check_globs, check_name, shortened};
 use super::{Added, FileContent, ListFilter, NotIndexed, RepoManager, TreeEntry, blocking};
 use crate::ManagerError;
-use crate::catalog::{Described, Inserted, JobKind, NewRepository, Record};
+use crate::catalog::{ForgeDescription, InsertOutcome, JobKind, NewRepository, Record};
 use crate::git::{Blame, FileLog, RemoteUrl};
 use crate::repository::{Event, EventKind, Repository, State};
 use crate::stage::Stage;
@@ -19,26 +19,23 @@ use crate::stage::Stage;
 const NAME_TRIES: u32 = 100;
 
 /// Replaces the URL in errors if the caller may not find the repository.
-pub(super) const ANOTHER: &str = "another repository";
+pub(super) const HIDDEN_REPOSITORY: &str = "another repository";
 
-/// Repository to add to the caller's tenant; see [`super::AddRepository`].
+/// Repository to add to the caller's tenant.
 #[derive(Clone, Debug)]
 pub struct NewUrl {
     /// URL or path as typed.
     pub url: String,
     /// `owner/name`; `None` takes the name from the URL.
     pub name: Option<String>,
-    /// Globs of branches and tags to index.
+    /// Globs, as in [`super::AddRepository::branches`].
     pub branches: Vec<String>,
 }
 
-/// Attributes of a repository on its forge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForgeFacts {
-    /// `owner/name`.
     pub name: String,
     pub url: String,
-    /// Whether everyone may read it.
     pub public: bool,
     pub fork: bool,
     pub archived: bool,
@@ -63,17 +60,23 @@ impl<'a> Operations<'a> {
         Self { manager, tenant: &caller.tenant, by: is_known.then_some(&caller.principal) }
     }
 
-    /// Returns the searchable repositories of the caller's tenant.
     pub fn visible(&self) -> Visible {
         self.manager.visible(self.tenant)
     }
 
-    /// Like [`RepoManager::add`], for the caller's tenant.
+    /// Adds a repository and starts to index it. Returns the existing repository if the URL is already added.
+    ///
+    /// # Errors
+    /// Fails if the URL, the name or a glob is invalid, or if another URL has the name.
     pub async fn add(&self, add: NewUrl) -> Result<Added, ManagerError> {
         self.add_as(RepositoryId(Uuid::now_v7()), add).await
     }
 
-    /// Like [`RepoManager::add_as`], for the caller's tenant.
+    /// Like [`Self::add`], with the id for a new repository. In a cluster the id determines
+    /// the shard, and thus the node to ask.
+    ///
+    /// # Errors
+    /// Fails with `shard-not-held` if another node holds the shard.
     pub async fn add_as(&self, id: RepositoryId, add: NewUrl) -> Result<Added, ManagerError> {
         self.add_among(id, add, |_| true).await
     }
@@ -87,7 +90,7 @@ impl<'a> Operations<'a> {
         may_find: impl Fn(&Repository) -> bool,
     ) -> Result<Added, ManagerError> {
         self.manager.check_running()?;
-        self.manager.inner.check_held(id)?;
+        self.manager.inner.check_owned(id)?;
         let catalog = self.manager.inner.catalog_of(id)?;
         let url = self.check(&add).await?;
         let mut new = NewRepository {
@@ -104,28 +107,28 @@ impl<'a> Operations<'a> {
             let inserted = catalog.insert(&new).await;
             // Wake the scheduler after an error too: the repository and its job may be in the
             // catalog although the answer was lost.
-            self.manager.inner.wake.notify_one();
+            self.manager.inner.scheduler.notify_one();
             crate::failpoint!("add-unheard");
             match inserted? {
-                Inserted::New(record) => return self.added(record).await,
-                Inserted::SameUrl(record) if !may_find(&record.repository) => {
+                InsertOutcome::New(record) => return self.added(record).await,
+                InsertOutcome::SameUrl(record) if !may_find(&record.repository) => {
                     return Err(ManagerError::UrlTaken { url: new.url });
                 }
-                Inserted::SameUrl(record) => {
+                InsertOutcome::SameUrl(record) => {
                     check_branches(&record.repository, &new.branches)?;
                     let repository = self.complete(record).await?;
                     return Ok(Added { repository, created: false });
                 }
-                Inserted::NameTaken(_) if add.name.is_none() => {
+                InsertOutcome::NameTaken(_) if add.name.is_none() => {
                     new.name = format!("{wanted}-{number}");
                 }
-                Inserted::NameTaken(other) if !may_find(&other.repository) => {
+                InsertOutcome::NameTaken(other) if !may_find(&other.repository) => {
                     return Err(ManagerError::NameTaken {
                         name: new.name,
-                        url: ANOTHER.to_owned(),
+                        url: HIDDEN_REPOSITORY.to_owned(),
                     });
                 }
-                Inserted::NameTaken(other) => return Err(name_taken(&other)),
+                InsertOutcome::NameTaken(other) => return Err(name_taken(&other)),
             }
         }
         Err(ManagerError::NameTaken { name: wanted, url: "several repositories".to_owned() })
@@ -139,8 +142,8 @@ impl<'a> Operations<'a> {
         branches: &[&str],
     ) -> Result<RepositoryId, ManagerError> {
         self.manager.check_running()?;
-        self.manager.inner.check_held(id)?;
-        let url = format!("{}{address}", super::documents::SCHEME);
+        self.manager.inner.check_owned(id)?;
+        let url = format!("{}{address}", super::document_source::SCHEME);
         let new = NewRepository {
             id,
             tenant: self.tenant.to_owned(),
@@ -151,15 +154,14 @@ impl<'a> Operations<'a> {
             state: State::Approved,
         };
         let inserted = self.manager.inner.catalog_of(id)?.insert(&new).await;
-        self.manager.inner.wake.notify_one();
+        self.manager.inner.scheduler.notify_one();
         match inserted? {
-            Inserted::New(record) => Ok(self.added(record).await?.repository.id),
-            Inserted::SameUrl(record) => Ok(record.repository.id),
-            Inserted::NameTaken(other) => Err(name_taken(&other)),
+            InsertOutcome::New(record) => Ok(self.added(record).await?.repository.id),
+            InsertOutcome::SameUrl(record) => Ok(record.repository.id),
+            InsertOutcome::NameTaken(other) => Err(name_taken(&other)),
         }
     }
 
-    /// Checks a repository that is to be added, and returns its parsed URL.
     pub async fn check(&self, add: &NewUrl) -> Result<RemoteUrl, ManagerError> {
         check_globs(&add.branches)?;
         if let Some(name) = &add.name {
@@ -170,8 +172,8 @@ impl<'a> Operations<'a> {
 
     async fn added(&self, record: Record) -> Result<Added, ManagerError> {
         let id = record.repository.id;
-        self.manager.inner.show_new(&record);
-        let message = self.told(&format!("added from {}", record.repository.url));
+        self.manager.inner.visibility.show_new(&record);
+        let message = self.event_text(&format!("added from {}", record.repository.url));
         self.manager.inner.event(id, EventKind::Added, &message).await;
         self.manager.inner.publish(id).await?;
         let repository = self.complete(record).await?;
@@ -184,7 +186,6 @@ impl<'a> Operations<'a> {
         blocking::run("parse-url", move || Ok(RemoteUrl::parse(&url, &config)?)).await
     }
 
-    /// Like [`RepoManager::list`], for the caller's tenant.
     pub async fn list(&self, filter: ListFilter) -> Result<Vec<Repository>, ManagerError> {
         self.list_in(filter, None).await
     }
@@ -205,7 +206,7 @@ impl<'a> Operations<'a> {
             let is_last = records.len() < filter.limit as usize;
             filter.after = records.last().map(|last| last.repository.name.clone());
             let inner = &self.manager.inner;
-            let queued = inner.queued(&records).await?;
+            let queued = inner.queue_positions(&records).await?;
             let all = records.into_iter().map(|record| inner.complete(record, &queued));
             // A repository in several parts may have another state than its first part.
             found.extend(all.filter(|one| wanted_state.is_none_or(|state| one.state == state)));
@@ -216,12 +217,10 @@ impl<'a> Operations<'a> {
         }
     }
 
-    /// Like [`RepoManager::get`].
     pub async fn get(&self, id: RepositoryId) -> Result<Repository, ManagerError> {
         self.complete(self.existing(id).await?).await
     }
 
-    /// Like [`RepoManager::resolve`].
     pub async fn resolve(&self, what: &str) -> Result<Repository, ManagerError> {
         if let Ok(id) = Uuid::parse_str(what) {
             return self.get(RepositoryId(id)).await;
@@ -239,13 +238,13 @@ impl<'a> Operations<'a> {
     }
 
     /// Recomputes queue positions without counting repositories that the caller may not find.
-    pub async fn place_among(
+    pub async fn set_queue_positions(
         &self,
         repositories: &mut [Repository],
         may_find: impl Fn(&RepositoryId) -> bool,
     ) -> Result<(), ManagerError> {
         let inner = &self.manager.inner;
-        let places = inner.places(inner.due(repositories.iter()), may_find).await?;
+        let places = inner.queue_positions_among(inner.due(repositories.iter()), may_find).await?;
         for one in repositories {
             // The job may have started since the position was looked up.
             one.queue_position = one.queue_position.and_then(|_| places.get(&one.id).copied());
@@ -254,7 +253,7 @@ impl<'a> Operations<'a> {
     }
 
     async fn complete(&self, record: Record) -> Result<Repository, ManagerError> {
-        let queued = self.manager.inner.queued(std::slice::from_ref(&record)).await?;
+        let queued = self.manager.inner.queue_positions(std::slice::from_ref(&record)).await?;
         Ok(self.manager.inner.complete(record, &queued))
     }
 
@@ -265,34 +264,33 @@ impl<'a> Operations<'a> {
     }
 
     /// Prepares reading `path` at an indexed revision. Waits for the mirror if it is being restored.
-    async fn reading(
+    async fn prepare_read(
         &self,
         id: RepositoryId,
         revision: Option<&str>,
         path: &[u8],
-    ) -> Result<Reading, ManagerError> {
+    ) -> Result<ReadRequest, ManagerError> {
         let inner = &self.manager.inner;
-        inner.check_held(id)?;
+        inner.check_owned(id)?;
         let repository = self.existing(id).await?.repository;
-        let reading = Reading::new(inner, repository, revision, path)?;
+        let reading = ReadRequest::new(inner, repository, revision, path)?;
         inner.wait_for_mirror(reading.repository()).await?;
         Ok(reading)
     }
 
-    /// Returns the text of an event, with the caller's name if there is one.
-    pub(super) fn told(&self, what: &str) -> String {
+    pub(super) fn event_text(&self, what: &str) -> String {
         match self.by {
             Some(by) => format!("{what} by {by}"),
             None => what.to_owned(),
         }
     }
 
-    /// Like [`RepoManager::sync`].
+    /// Requests a fetch and the indexing of changes. Repeated requests result in one job.
     pub async fn sync(&self, id: RepositoryId) -> Result<(), ManagerError> {
         self.request(id, JobKind::Sync, "a sync was asked for").await
     }
 
-    /// Like [`RepoManager::reindex`].
+    /// Requests a fetch and a complete new indexing. The old contents stay searchable until it is done.
     pub async fn reindex(&self, id: RepositoryId) -> Result<(), ManagerError> {
         self.request(id, JobKind::Reindex, "a new indexing was asked for").await
     }
@@ -304,28 +302,28 @@ impl<'a> Operations<'a> {
         message: &str,
     ) -> Result<(), ManagerError> {
         self.manager.check_running()?;
-        self.manager.inner.check_held(id)?;
+        self.manager.inner.check_owned(id)?;
         let Repository { name, state, .. } = self.existing(id).await?.repository;
         if state == State::Archived {
             return Err(ManagerError::Archived { name });
         }
-        self.manager.inner.event(id, EventKind::Queued, &self.told(message)).await;
+        self.manager.inner.event(id, EventKind::Queued, &self.event_text(message)).await;
         self.manager.inner.request(id, kind).await
     }
 
-    /// Like [`RepoManager::remove`].
+    /// Hides a repository at once and cancels its job. Its files are deleted in the background.
     pub async fn remove(&self, id: RepositoryId) -> Result<(), ManagerError> {
         self.manager.check_running()?;
-        self.manager.inner.check_held(id)?;
+        self.manager.inner.check_owned(id)?;
         let record = self.existing(id).await?;
         let marked = self.manager.inner.catalog_of(id)?.mark_removed(id).await;
         // Wake the scheduler after an error too: the removal may be in the catalog although the
         // answer was lost.
-        self.manager.inner.wake.notify_one();
+        self.manager.inner.scheduler.notify_one();
         crate::failpoint!("remove-unheard");
         marked?;
-        self.manager.inner.hide(&record.repository.tenant, id);
-        self.manager.inner.cancel(id);
+        self.manager.inner.visibility.hide(&record.repository.tenant, id);
+        self.manager.inner.running.cancel(id);
         self.manager.inner.publish(id).await
     }
 
@@ -335,7 +333,7 @@ impl<'a> Operations<'a> {
         self.manager.check_running()?;
         self.existing(id).await?;
         check_name(&to.name)?;
-        let (url, url_key) = match to.url.starts_with(super::documents::SCHEME) {
+        let (url, url_key) = match to.url.starts_with(super::document_source::SCHEME) {
             true => (to.url.clone(), to.url.clone()),
             false => {
                 let url = self.parse_url(&to.url).await?;
@@ -343,24 +341,24 @@ impl<'a> Operations<'a> {
             }
         };
         let ForgeFacts { name, public, fork, archived, topics, description, .. } = to;
-        let to = Described { name, url, url_key, public, fork, archived, topics, description };
+        let to =
+            ForgeDescription { name, url, url_key, public, fork, archived, topics, description };
         let inner = &self.manager.inner;
-        if inner.check_held(id).is_err() {
+        if inner.check_owned(id).is_err() {
             if inner.catalog.describe(id, &to).await? {
                 inner.catalog.request_job(id, JobKind::Sync).await?;
             }
             return Ok(());
         }
         inner.catalog_of(id)?.describe(id, &to).await?;
-        inner.wake.notify_one();
+        inner.scheduler.notify_one();
         self.show_description(id).await
     }
 
-    /// Copies name and attributes of a repository from the catalog to the index.
     pub(super) async fn show_description(&self, id: RepositoryId) -> Result<(), ManagerError> {
         let inner = &self.manager.inner;
         if let Some(record) = inner.catalog.record(id).await? {
-            inner.describe_unindexed(&record);
+            inner.visibility.describe_unindexed(&record);
             let index = inner.index.clone();
             // Policies depend on the attributes, so they must be in the index before anything is fetched.
             blocking::run("describe", move || {
@@ -371,13 +369,12 @@ impl<'a> Operations<'a> {
         inner.publish(id).await
     }
 
-    /// Like [`RepoManager::events`].
     pub async fn events(&self, id: RepositoryId, limit: u32) -> Result<Vec<Event>, ManagerError> {
         self.existing(id).await?;
         Ok(self.manager.inner.catalog.events(id, limit).await?)
     }
 
-    /// Like [`RepoManager::not_indexed`].
+    /// Lists files whose content or symbols are not in the index, by path, starting after the path `after`.
     pub async fn not_indexed(
         &self,
         id: RepositoryId,
@@ -398,16 +395,17 @@ impl<'a> Operations<'a> {
         .await
     }
 
-    /// Like [`RepoManager::file`].
+    /// Reads a file. `revision` is an indexed branch or tag, or at least seven digits of its commit
+    /// id; `None` means the default branch.
     pub async fn file(
         &self,
         id: RepositoryId,
         revision: Option<&str>,
         path: &[u8],
     ) -> Result<FileContent, ManagerError> {
-        let reading = self.reading(id, revision, path).await?;
+        let reading = self.prepare_read(id, revision, path).await?;
         let file = blocking::run("file", move || reading.file()).await?;
-        self.manager.inner.used.read(self.tenant, id);
+        self.manager.inner.usage.read(self.tenant, id);
         Ok(file)
     }
 
@@ -422,7 +420,7 @@ impl<'a> Operations<'a> {
         cursor: Option<String>,
         limit: usize,
     ) -> Result<FileLog, ManagerError> {
-        let reading = self.reading(id, revision, path).await?;
+        let reading = self.prepare_read(id, revision, path).await?;
         blocking::run("history", move || reading.log(cursor.as_deref(), limit)).await
     }
 
@@ -433,27 +431,29 @@ impl<'a> Operations<'a> {
         revision: Option<&str>,
         path: &[u8],
     ) -> Result<Blame, ManagerError> {
-        let reading = self.reading(id, revision, path).await?;
+        let reading = self.prepare_read(id, revision, path).await?;
         blocking::run("blame", move || reading.blame()).await
     }
 
-    /// Like [`RepoManager::tree`].
+    /// Lists the entries of a folder, by name. `revision` is as in [`Self::file`]; the empty
+    /// path is the root.
     pub async fn tree(
         &self,
         id: RepositoryId,
         revision: Option<&str>,
         path: &[u8],
     ) -> Result<Vec<TreeEntry>, ManagerError> {
-        let reading = self.reading(id, revision, path).await?;
+        let reading = self.prepare_read(id, revision, path).await?;
         blocking::run("tree", move || reading.tree()).await
     }
 
-    /// Like [`RepoManager::watch`].
+    /// Returns a channel with the repository's current and future states. It closes when the
+    /// repository is removed.
     pub async fn watch(
         &self,
         id: RepositoryId,
     ) -> Result<watch::Receiver<Repository>, ManagerError> {
-        self.manager.inner.check_held(id)?;
+        self.manager.inner.check_owned(id)?;
         let record = self.existing(id).await?;
         let repository = self.complete(record).await?;
         let receiver = self.manager.inner.watchers.add(id, repository);
@@ -463,7 +463,6 @@ impl<'a> Operations<'a> {
     }
 }
 
-/// Fails if the existing repository has other branches than requested.
 fn check_branches(existing: &Repository, wanted: &[String]) -> Result<(), ManagerError> {
     if wanted.is_empty() || wanted == existing.branches {
         return Ok(());
@@ -472,7 +471,6 @@ fn check_branches(existing: &Repository, wanted: &[String]) -> Result<(), Manage
     Err(ManagerError::OtherBranches { name: existing.name.clone(), branches })
 }
 
-/// Describes the globs of a repository in an error.
 pub(super) fn branches_of(globs: &[String]) -> String {
     match globs {
         [] => "the default branch".to_owned(),

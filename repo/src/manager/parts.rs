@@ -17,36 +17,29 @@ use uuid::Uuid;
 
 use super::RepoManager;
 use super::inner::Inner;
+use super::status::revisions_of;
+use super::types::PartPlacer;
 use crate::ManagerError;
-use crate::catalog::{Catalog, JobKind, Parts, Record};
-use crate::git::{GitError, Mirror, ObjectDb, Selected, Trees};
-use crate::repository::{PartOfRepository, Repository, Revision, State};
+use crate::catalog::{Catalog, JobKind, PartLayout, Record};
+use crate::git::{GitError, Mirror, ObjectDb, SelectedRevision, Trees};
+use crate::repository::{Repository, Revision, State};
 
-/// Maximum number of parts of a repository.
 const MAX_PARTS: u32 = 64;
 /// Assumed maximum compression ratio of a mirror. Contents are not measured if the mirror times
 /// this ratio fits into one part.
-const MAX_RATIO: u64 = 64;
+const MAX_COMPRESSION_RATIO: u64 = 64;
 /// File in a mirror with the last measurement. Reading all folders again would take longer than most changes.
-const MEASURED: &str = "measured";
+const MEASUREMENT_FILE: &str = "measured";
 
-/// Function that chooses shards for further parts. It takes the shard of the first part and the
-/// number of shards, and returns shards on different nodes if possible.
-pub type PlaceParts = dyn Fn(u32, usize) -> Vec<u32> + Send + Sync;
-
-/// Revisions and files that a job indexes.
 #[derive(Clone, Debug)]
-pub(crate) enum Wanted {
+pub(crate) enum IndexTarget {
     /// The whole repository or its first part, at the current commits of its branches.
-    Whole {
-        /// Current number of parts.
-        parts: u32,
-    },
+    Whole { parts: u32 },
     /// A further part, at the commits that the first part has.
     Further { part: Part, revisions: Vec<Revision> },
 }
 
-impl Wanted {
+impl IndexTarget {
     /// Returns `None` for a part whose repository was removed.
     pub(crate) async fn of(
         catalog: &Catalog,
@@ -61,11 +54,11 @@ impl Wanted {
     }
 
     /// Returns the revisions of a further part; `None` if the branches of the mirror determine them.
-    pub(crate) fn selected(&self) -> Option<Vec<Selected>> {
+    pub(crate) fn selected(&self) -> Option<Vec<SelectedRevision>> {
         let Self::Further { revisions, .. } = self else { return None };
         let selected = revisions.iter().filter_map(|revision| {
             let target = ObjectId::from_hex(revision.commit.as_bytes()).ok()?;
-            Some(Selected { name: revision.name.clone(), target })
+            Some(SelectedRevision { name: revision.name.clone(), target })
         });
         Some(selected.collect())
     }
@@ -82,7 +75,6 @@ impl Wanted {
         }
     }
 
-    /// Returns the new number of parts if it increases.
     pub(crate) fn grows_to(&self, part: Option<Part>) -> Option<u32> {
         match (self, part) {
             (Self::Whole { parts }, Some(part)) if part.of > *parts => Some(part.of),
@@ -101,29 +93,22 @@ impl Wanted {
     }
 }
 
-fn revisions_of(revisions: &[Revision]) -> BTreeMap<String, String> {
-    let pair = |revision: &Revision| (revision.name.clone(), revision.commit.clone());
-    revisions.iter().map(pair).collect()
-}
-
 /// Upper bound for the total size of the distinct contents of some commits.
 #[derive(Serialize, Deserialize)]
-struct Measured {
-    /// Commits by revision name.
+struct Measurement {
     commits: BTreeMap<String, String>,
     bytes: u64,
 }
 
-/// Returns the number of parts that these revisions need. `parts` is the current number.
-pub(crate) fn needed(
+pub(crate) fn count_needed(
     inner: &Inner,
     (mirror, objects): (&Mirror, &ObjectDb),
-    (selected, parts): (&[Selected], u32),
+    (selected, parts): (&[SelectedRevision], u32),
     stop: &dyn Fn() -> bool,
 ) -> Result<u32, GitError> {
     let Some(cluster) = &inner.cluster else { return Ok(1) };
     let limit = cluster.config.part_bytes.max(1);
-    if mirror.size().saturating_mul(MAX_RATIO) <= limit {
+    if mirror.size().saturating_mul(MAX_COMPRESSION_RATIO) <= limit {
         return Ok(1);
     }
     let most = MAX_PARTS.min(cluster.config.shards);
@@ -133,15 +118,15 @@ pub(crate) fn needed(
     let mut trees = Trees::new(&mut tree_reader, inner.config.git.max_files, stop);
     let largest = inner.config.index.max_file_bytes;
     let mut size = |id: &ObjectId| reader.header(id).map_or(0, |(_, size)| size.min(largest));
-    let path = mirror.path().join(MEASURED);
+    let path = mirror.path().join(MEASUREMENT_FILE);
     let known = fs::read(&path).ok().and_then(|text| serde_json::from_slice(&text).ok());
-    let grown = known.and_then(|known| grown(&known, &mut trees, selected, &mut size));
+    let grown = known.and_then(|known| add_growth(&known, &mut trees, selected, &mut size));
     let bytes = match grown.filter(|bytes| parts_of(*bytes) <= parts) {
         Some(bytes) => bytes,
         None => contents(&mut trees, selected)?.iter().map(size).sum(),
     };
-    let commit = |revision: &Selected| (revision.name.clone(), revision.target.to_string());
-    let measured = Measured { commits: selected.iter().map(commit).collect(), bytes };
+    let commit = |revision: &SelectedRevision| (revision.name.clone(), revision.target.to_string());
+    let measured = Measurement { commits: selected.iter().map(commit).collect(), bytes };
     // Without the file, the next job measures everything again.
     let _ = serde_json::to_vec(&measured).map(|text| fs::write(path, text));
     Ok(parts_of(bytes))
@@ -149,10 +134,10 @@ pub(crate) fn needed(
 
 /// Adds the size of new contents to the last measurement. Returns `None` if everything has to be
 /// measured again.
-fn grown(
-    known: &Measured,
+fn add_growth(
+    known: &Measurement,
     trees: &mut Trees<'_, '_>,
-    selected: &[Selected],
+    selected: &[SelectedRevision],
     size: &mut impl FnMut(&ObjectId) -> u64,
 ) -> Option<u64> {
     let mut bytes = known.bytes;
@@ -173,7 +158,7 @@ fn grown(
 /// are skipped here.
 fn contents(
     trees: &mut Trees<'_, '_>,
-    selected: &[Selected],
+    selected: &[SelectedRevision],
 ) -> Result<HashSet<ObjectId>, GitError> {
     let readable = |result: Result<_, GitError>| match result {
         Err(GitError::Object { .. }) => Ok(None),
@@ -212,7 +197,7 @@ impl Inner {
         record: &Record,
         part: Option<Part>,
         (kind, indexed): (JobKind, &BTreeMap<String, String>),
-    ) -> Option<Parts> {
+    ) -> Option<PartLayout> {
         let part = part.filter(|part| part.number == 0)?;
         let own = self.index.number_of(record.repository.id);
         let known: BTreeMap<u32, &Repository> =
@@ -233,7 +218,7 @@ impl Inner {
             let id = ids().find(|id| self.index.number_of(*id) == shard)?;
             Some((number, id, shard))
         });
-        Some(Parts { of: part.of, new: new.collect(), done, kind })
+        Some(PartLayout { of: part.of, new: new.collect(), done, kind })
     }
 
     /// Chooses shards that have no part yet, those on other nodes first.
@@ -246,41 +231,12 @@ impl Inner {
         let shards = apart.into_iter().flatten().chain(anywhere);
         shards.filter(|shard| *shard < all && seen.insert(*shard)).take(count).collect()
     }
-
-    /// Merges the state of all parts into the entry of the first one.
-    pub(crate) fn complete_parts(&self, repository: &mut Repository, others: &[Repository]) {
-        let Some(part) = repository.part.filter(|part| part.number == 0) else { return };
-        let of = |one: &Repository, shard| PartOfRepository { id: one.id, shard, state: one.state };
-        let rest = others.iter().map(|other| of(other, self.index.number_of(other.id)));
-        repository.parts = [of(repository, repository.shard)].into_iter().chain(rest).collect();
-        repository.document_count += others.iter().map(|other| other.document_count).sum::<u64>();
-        if repository.state != State::Ready {
-            return;
-        }
-        let wanted = revisions_of(&repository.revisions);
-        let is_even = |other: &Repository| {
-            other.part.is_some_and(|its| its.of == part.of)
-                && revisions_of(&other.revisions) == wanted
-        };
-        let failed = others.iter().find(|other| other.state == State::Error);
-        if let Some(other) = failed {
-            let number = other.part.map_or(0, |part| part.number) + 1;
-            let error = other.last_error.clone().unwrap_or_default();
-            repository.state = State::Error;
-            repository.last_error = Some(format!("part {number} of {}: {error}", part.of));
-            repository.last_error_code = other.last_error_code.clone();
-            repository.attempts = other.attempts;
-            repository.next_attempt_at = other.next_attempt_at;
-        } else if others.len() + 1 != part.of as usize || !others.iter().all(is_even) {
-            repository.state = State::Indexing;
-        }
-    }
 }
 
 impl RepoManager {
     /// Sets the function that chooses shards for further parts. By default, the shards after the
     /// repository's own are used. Only the first call has an effect.
-    pub fn place_parts_with(&self, place: Arc<PlaceParts>) {
+    pub fn place_parts_with(&self, place: Arc<PartPlacer>) {
         let _ = self.inner.place_parts.set(place);
     }
 }

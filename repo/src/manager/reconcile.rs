@@ -8,16 +8,15 @@ use std::sync::Arc;
 
 use aeterna_index::{IndexError, RepositoryId, Shard};
 
+use super::backlog::MirrorWork;
 use super::blocking;
-use super::inner::{Inner, lock};
-use super::mirrors::MirrorWork;
+use super::inner::Inner;
 use crate::ManagerError;
-use crate::catalog::{Catalog, JobKind, Listed, Record};
+use crate::catalog::{Catalog, JobKind, PageFilter, Record};
 use crate::git;
-use crate::leftovers::{self, Own};
+use crate::leftovers::{self, ManagedFolder};
 use crate::repository::{EventKind, Repository, State};
 
-/// Reconciles everything and requests the necessary jobs.
 pub(crate) async fn reconcile(inner: &Inner) -> Result<(), ManagerError> {
     if inner.cluster.is_none() {
         check_catalog(inner).await?;
@@ -33,7 +32,6 @@ pub(crate) async fn reconcile(inner: &Inner) -> Result<(), ManagerError> {
     Ok(())
 }
 
-/// Reconciles a shard with the catalog's entries of its repositories.
 pub(crate) async fn shard(
     inner: &Inner,
     number: u32,
@@ -94,21 +92,20 @@ async fn check_catalog(inner: &Inner) -> Result<(), ManagerError> {
     Ok(())
 }
 
-fn own_folders(inner: &Inner) -> Result<Vec<(PathBuf, Own)>, ManagerError> {
+fn own_folders(inner: &Inner) -> Result<Vec<(PathBuf, ManagedFolder)>, ManagerError> {
     let base = &inner.config.base_path;
     let failed = |source| ManagerError::Io { action: "cannot list", path: base.clone(), source };
-    leftovers::in_folder(base).map_err(failed)
+    leftovers::managed_folders(base).map_err(failed)
 }
 
-fn mirrored(folders: &[(PathBuf, Own)]) -> Vec<RepositoryId> {
-    let id = |own: &Own| match own {
-        Own::Mirror(id) => Some(*id),
-        Own::Temporary => None,
+fn mirrored(folders: &[(PathBuf, ManagedFolder)]) -> Vec<RepositoryId> {
+    let id = |own: &ManagedFolder| match own {
+        ManagedFolder::Mirror(id) => Some(*id),
+        ManagedFolder::Temporary => None,
     };
     folders.iter().filter_map(|(_, own)| id(own)).collect()
 }
 
-/// Removes leftovers of interrupted fetches, and mirrors of unknown repositories.
 async fn clean_disk(inner: &Inner) -> Result<(), ManagerError> {
     let folders = own_folders(inner)?;
     let mirrored = mirrored(&folders);
@@ -118,9 +115,9 @@ async fn clean_disk(inner: &Inner) -> Result<(), ManagerError> {
         let folder = inner.config.base_path.display();
         tracing::warn!(%folder, "the database knows none of the git mirrors there, which stay: they may be another server's");
     }
-    let is_leftover = |own: &Own| match own {
-        Own::Mirror(id) => !are_others && !known.contains_key(id),
-        Own::Temporary => true,
+    let is_leftover = |own: &ManagedFolder| match own {
+        ManagedFolder::Mirror(id) => !are_others && !known.contains_key(id),
+        ManagedFolder::Temporary => true,
     };
     for (path, _) in folders.iter().filter(|(_, own)| is_leftover(own)) {
         tracing::info!(folder = %path.display(), "removing a leftover");
@@ -140,7 +137,7 @@ async fn repositories(
     shard: Option<u32>,
 ) -> Result<(), ManagerError> {
     let mut reconciled = Reconciled::default();
-    let mut pages = catalog.pages(shard, Listed::Others);
+    let mut pages = catalog.pages(shard, PageFilter::Others);
     while let Some(page) = pages.next().await? {
         let page = Arc::new(page);
         let (index, shared) = (inner.index.clone(), page.clone());
@@ -158,14 +155,14 @@ async fn repositories(
         }
     }
     // The number of archived repositories has no limit. Read only as many as answers can name.
-    let mut pages = catalog.pages(shard, Listed::Archived);
-    while inner.names_archived()
+    let mut pages = catalog.pages(shard, PageFilter::Archived);
+    while inner.visibility.has_room_for_archived()
         && let Some(page) = pages.next().await?
     {
         for record in page {
-            inner.note_unindexed(&record);
-            inner.show(&record.repository.tenant, record.repository.id);
-            set_outdated(inner, &record.repository, false);
+            inner.visibility.note_unindexed(&record);
+            inner.visibility.show(&record.repository.tenant, record.repository.id);
+            inner.visibility.set_outdated(&record.repository, false);
             reconciled.add(inner, &record);
         }
     }
@@ -175,9 +172,8 @@ async fn repositories(
     Ok(())
 }
 
-/// Repositories of a shard at its takeover. Until the takeover ends, the shard's copy is still
-/// compared with the catalog, which may leave outdated entries of repositories that were just
-/// removed or changed.
+/// Repositories of a shard at its takeover. Until the takeover ends, a concurrent comparison of the
+/// shard's copy with the catalog may add stale entries.
 #[derive(Default)]
 struct Reconciled {
     present: Vec<(String, RepositoryId)>,
@@ -191,10 +187,10 @@ impl Reconciled {
         if !removed {
             self.present.push((repository.tenant.clone(), id));
         }
-        if lock(&inner.unindexed).contains_key(&id) {
+        if inner.visibility.is_unindexed(id) {
             self.unindexed.insert(id);
         }
-        if lock(&inner.outdated).contains_key(&id) {
+        if inner.visibility.is_outdated(id) {
             self.outdated.insert(id);
         }
     }
@@ -202,19 +198,14 @@ impl Reconciled {
     /// Discards all other entries of the shard.
     fn settle(self, inner: &Inner, shard: u32) {
         let present = self.present.iter().map(|(tenant, id)| (&**tenant, *id));
-        inner.show_only(shard, || true, present);
-        let is_other = |id: &RepositoryId| inner.index.number_of(*id) != shard;
-        inner.retain_unindexed(|id| is_other(id) || self.unindexed.contains(id));
-        lock(&inner.outdated).retain(|id, _| is_other(id) || self.outdated.contains(id));
+        inner.visibility.show_only(shard, || true, present);
+        inner.visibility.retain_in_shard(shard, &self.unindexed, &self.outdated);
     }
 }
 
-/// Difference between the index and the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Difference {
-    /// The index does not have the repository.
     Missing,
-    /// The index has other commits.
     Other,
 }
 
@@ -228,28 +219,17 @@ fn difference(inner: &Inner, repository: &Repository) -> Result<Option<Differenc
     })
 }
 
-/// Records whether the index lacks a repository or is behind the catalog.
 pub(crate) fn note_outdated(inner: &Inner, record: &Record) -> Result<(), ManagerError> {
-    inner.note_unindexed(record);
+    inner.visibility.note_unindexed(record);
     let is_other = !record.removed && difference(inner, &record.repository)?.is_some();
-    set_outdated(inner, &record.repository, is_other);
+    inner.visibility.set_outdated(&record.repository, is_other);
     Ok(())
-}
-
-/// Records whether the index differs from the commits that the catalog lists as indexed. A
-/// repository that was never indexed is not outdated.
-fn set_outdated(inner: &Inner, repository: &Repository, is_other: bool) {
-    let mut outdated = lock(&inner.outdated);
-    match is_other && repository.indexed_at.is_some() {
-        true => drop(outdated.insert(repository.id, repository.name.clone())),
-        false => drop(outdated.remove(&repository.id)),
-    }
 }
 
 /// Removes the record that a repository is outdated if the index matches the catalog.
 pub(crate) fn check_outdated(inner: &Inner, record: &Record) -> Result<(), ManagerError> {
     if record.removed || difference(inner, &record.repository)?.is_none() {
-        set_outdated(inner, &record.repository, false);
+        inner.visibility.set_outdated(&record.repository, false);
     }
     Ok(())
 }
@@ -260,16 +240,16 @@ async fn repository(inner: &Inner, catalog: &Catalog, record: &Record) -> Result
     let planned = repository.next_attempt_at.is_some();
     if record.removed {
         // Searches of the shard's former copy may have shown it until now.
-        inner.hide(&repository.tenant, id);
+        inner.visibility.hide(&repository.tenant, id);
         return Ok(catalog.request_job(id, JobKind::Remove).await?);
     }
-    inner.note_unindexed(record);
-    inner.show(&repository.tenant, id);
+    inner.visibility.note_unindexed(record);
+    inner.visibility.show(&repository.tenant, id);
     let difference = difference(inner, repository)?;
     let is_idle = matches!(repository.state, State::Requested | State::Pending | State::Rejected);
     if inner.cluster.is_some() {
         // Searches report this until the job below, or the planned one, is done.
-        set_outdated(inner, repository, !is_idle && difference.is_some());
+        inner.visibility.set_outdated(repository, !is_idle && difference.is_some());
     }
     match repository.state {
         _ if is_idle => return Ok(()),
@@ -305,11 +285,11 @@ async fn repository(inner: &Inner, catalog: &Catalog, record: &Record) -> Result
     if inner.cluster.is_some() {
         let is_here = inner.mirror_path(id).exists();
         let work = if is_here { MirrorWork::Upload } else { MirrorWork::Restore };
-        inner.work_on_mirror(id, work);
+        inner.schedule_mirror_work(id, work);
     }
-    inner.complete_history(id);
+    inner.schedule_history_gaps(id);
     if inner.index.shard_of(id)?.symbols_pending(id) {
-        lock(&inner.symbols_pending).insert(id);
+        inner.backlog.maintenance.insert(id, ());
     }
     Ok(())
 }

@@ -2,16 +2,14 @@
 
 use std::sync::Arc;
 
-use aeterna_index::RepositoryId;
 use aeterna_index::search::Visible;
 use tracing::Instrument;
 use tracing::field::Empty;
 
-use super::inner::lock;
-use super::mirrors::RestoredMirrors;
-use super::{RepoManager, replicas};
+use super::counters::RestoredMirrors;
+use super::{RepoManager, copies};
 use crate::cold_storage::ColdProgress;
-use crate::shards::{self, Activated, HeldShard, SearchedCopy, Shards};
+use crate::shards::{self, Activated, SearchedCopy, ShardStatus, Shards};
 use crate::{ManagerError, spans};
 
 impl RepoManager {
@@ -41,7 +39,7 @@ impl RepoManager {
         let span = tracing::info_span!(parent: None, "take over", shard, epoch, trace_id = Empty);
         let work =
             async move { shards::activate(&*inner, &cluster, (shard, epoch), progress).await };
-        let work = work.instrument(spans::begun(span, "take over"));
+        let work = work.instrument(spans::begin_trace(span, "take over"));
         tokio::spawn(work).await.map_err(|error| ManagerError::Internal(error.to_string()))?
     }
 
@@ -76,7 +74,7 @@ impl RepoManager {
 
     /// Compares copies with the catalog now, so that [`Self::outdated`] is complete.
     pub async fn compare_copies(&self) -> Result<(), ManagerError> {
-        replicas::look_at_catalog(&self.inner, &*self.cluster()?).await
+        copies::compare_with_catalog(&self.inner, &*self.cluster()?).await
     }
 
     /// Releases a shard: cancels its jobs, uploads changes if `upload` is set, and closes it. A
@@ -118,18 +116,11 @@ impl RepoManager {
 
     /// Like [`RepoManager::outdated`], for visible repositories only.
     pub fn outdated_of(&self, shards: &[u32], visible: &Visible) -> Vec<String> {
-        let outdated = lock(&self.inner.outdated);
-        let is_asked = |id: &RepositoryId| {
-            shards.contains(&self.inner.index.number_of(*id)) && visible.contains(id)
-        };
-        let mut names: Vec<String> =
-            outdated.iter().filter(|(id, _)| is_asked(id)).map(|(_, name)| name.clone()).collect();
-        names.sort_unstable();
-        names
+        self.inner.visibility.outdated_names(shards, visible)
     }
 
     /// Lists the shards that are held or being taken over, by number. Empty outside of a cluster.
-    pub fn shard_states(&self) -> Vec<HeldShard> {
+    pub fn shard_states(&self) -> Vec<ShardStatus> {
         self.inner.shard_states()
     }
 

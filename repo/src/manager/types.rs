@@ -1,5 +1,7 @@
 //! Parameters and results of the manager's operations.
 
+use std::collections::BTreeMap;
+
 use aeterna_index::document::OmitReason;
 use serde::Serialize;
 use time::OffsetDateTime;
@@ -37,22 +39,19 @@ pub struct ListFilter {
     pub state: Option<State>,
     /// Last name of the previous page.
     pub after: Option<String>,
-    /// Maximum number of repositories.
     pub limit: u32,
 }
 
 impl ListFilter {
     /// Returns the state that repositories of `stage` must have. A stage overrides the filter's state.
     pub(crate) fn state_in(&self, stage: Option<Stage>) -> Option<State> {
-        stage.map_or(self.state, Stage::own_state)
+        stage.map_or(self.state, Stage::matching_state)
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileContent {
-    /// Path from the repository's root.
     pub path: Vec<u8>,
-    /// Indexed revision that the file was read from.
     pub revision: String,
     /// Commit of the revision, in hex.
     pub commit: String,
@@ -78,7 +77,6 @@ pub enum TreeKind {
 pub struct TreeEntry {
     /// Name in its folder; any bytes except NUL and `/`.
     pub name: Vec<u8>,
-    /// Path from the repository's root.
     pub path: Vec<u8>,
     pub kind: TreeKind,
     /// Git object id, in hex.
@@ -87,21 +85,16 @@ pub struct TreeEntry {
     pub size: Option<u64>,
 }
 
-/// File whose content or symbols are not in the index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NotIndexed {
-    /// Path from the repository's root.
     pub path: Vec<u8>,
     pub reason: OmitReason,
-    /// Revisions that have the file at this path.
     pub revisions: Vec<String>,
 }
 
-/// Period without new jobs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Pause {
-    /// Sentence for the user.
     pub reason: String,
     #[serde(with = "time::serde::rfc3339")]
     pub since: OffsetDateTime,
@@ -113,7 +106,6 @@ pub struct Pause {
 #[serde(rename_all = "camelCase")]
 pub struct Health {
     pub catalog: bool,
-    /// Names of tasks that ended unexpectedly.
     pub failed_tasks: Vec<String>,
     /// Set while indexing is paused because the disk is full.
     pub paused: Option<Pause>,
@@ -121,3 +113,27 @@ pub struct Health {
     /// Jobs that wait for a worker or for their next attempt.
     pub waiting: usize,
 }
+
+/// Days without use after which repositories are archived; 0 disables it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct IdleDays {
+    /// For tenants without an entry in `tenants`.
+    pub usual: u32,
+    pub tenants: BTreeMap<String, u32>,
+}
+
+impl IdleDays {
+    pub(crate) fn of(&self, tenant: &str) -> u32 {
+        self.tenants.get(tenant).copied().unwrap_or(self.usual)
+    }
+
+    /// Returns the smallest number of days of any tenant; `None` if archiving is disabled.
+    pub(crate) fn fewest(&self) -> Option<u32> {
+        let all = self.tenants.values().chain([&self.usual]);
+        all.copied().filter(|days| *days > 0).min()
+    }
+}
+
+/// Function that chooses shards for further parts. It takes the shard of the first part and the
+/// number of shards, and returns shards on different nodes if possible.
+pub type PartPlacer = dyn Fn(u32, usize) -> Vec<u32> + Send + Sync;

@@ -2,115 +2,53 @@
 //!
 //! Counts are collected in memory and regularly added to the catalog.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::ops::ControlFlow;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::search::{
     Match, Output, Progress, Ranked, SearchError, SearchRequest, SearchResponse,
 };
 use aeterna_index::{RepositoryId, RepositoryInfo};
+use parking_lot::RwLock;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::inner::{Inner, lock};
+use super::inner::Inner;
 use super::{ListFilter, Operations, RepoManager};
 use crate::ManagerError;
-use crate::catalog::{RepositoryUsage, Used, today};
-use crate::collection::tenant_of;
+use crate::catalog::{RepositoryUsage, UsageCounts, today};
 use crate::repository::{EventKind, Repository};
 
-/// Interval at which counts are added to the catalog.
-const KEEP_EVERY: Duration = Duration::from_secs(10);
-/// Interval at which unused repositories are archived.
-const LOOK_EVERY: Duration = Duration::from_secs(3600);
+const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
+const ARCHIVE_INTERVAL: Duration = Duration::from_secs(3600);
 /// Days for which counts are kept, and in PostgreSQL also events.
-const DAYS: i64 = 400;
-/// Maximum number of counts in memory while the catalog is unavailable.
-const MAX_HELD: usize = 100_000;
-/// Repositories per catalog query.
-const PAGE: u32 = 500;
+const RETENTION_DAYS: i64 = 400;
+const PAGE_SIZE: u32 = 500;
 /// Maximum number of repositories in usage statistics. The most searched ones are used.
-const MAX_USED: u32 = 100_000;
-
-/// Days without use after which repositories are archived; 0 disables it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct IdleDays {
-    /// Default for tenants without an entry in `tenants`.
-    pub usual: u32,
-    pub tenants: BTreeMap<String, u32>,
-}
-
-impl IdleDays {
-    fn of(&self, tenant: &str) -> u32 {
-        self.tenants.get(tenant).copied().unwrap_or(self.usual)
-    }
-
-    /// Returns the smallest number of days of any tenant; `None` if archiving is disabled.
-    fn fewest(&self) -> Option<u32> {
-        let all = self.tenants.values().chain([&self.usual]);
-        all.copied().filter(|days| *days > 0).min()
-    }
-}
-
-/// Counts that are not in the catalog yet, by tenant and by repository.
-#[derive(Debug, Default)]
-pub(crate) struct Counts(Mutex<HashMap<(String, Option<RepositoryId>), Used>>);
-
-impl Counts {
-    fn add(&self, tenant: &str, repository: Option<RepositoryId>, used: Used) {
-        let mut counts = lock(&self.0);
-        let key = (tenant.to_owned(), repository);
-        // Above the limit, new keys are not counted until the catalog answers.
-        if counts.len() < MAX_HELD || counts.contains_key(&key) {
-            let count = counts.entry(key).or_default();
-            count.searches += used.searches;
-            count.reads += used.reads;
-        }
-    }
-
-    pub(crate) fn read(&self, tenant: &str, repository: RepositoryId) {
-        let used = Used { searches: 0, reads: 1 };
-        self.add(tenant, None, used);
-        self.add(tenant, Some(repository), used);
-    }
-
-    fn searched(&self, found: HashMap<RepositoryId, Arc<RepositoryInfo>>) {
-        for info in found.into_values() {
-            self.found(&info.tenant, info.whole());
-        }
-    }
-
-    /// Counts a search with results in a repository. Results in collections, such as issues, do not count.
-    fn found(&self, tenant: &str, repository: RepositoryId) {
-        if tenant_of(tenant) == tenant {
-            self.add(tenant, Some(repository), Used { searches: 1, reads: 0 });
-        }
-    }
-}
+const MAX_USAGE_ROWS: u32 = 100_000;
 
 pub(crate) async fn run(inner: Arc<Inner>) {
     let mut looked = None::<Instant>;
     while !inner.stopping() {
-        if looked.is_none_or(|looked| looked.elapsed() >= LOOK_EVERY) {
-            if let Err(error) = inner.catalog.keep_partitions(today() - DAYS).await {
+        if looked.is_none_or(|looked| looked.elapsed() >= ARCHIVE_INTERVAL) {
+            if let Err(error) = inner.catalog.maintain_partitions(today() - RETENTION_DAYS).await {
                 tracing::warn!(%error, "cannot make or drop partitions");
             }
-            match look(&inner).await {
+            match archive_idle(&inner).await {
                 Ok(()) => looked = Some(Instant::now()),
                 Err(error) => tracing::warn!(%error, "cannot look for unused repositories"),
             }
         }
-        inner.sleep(KEEP_EVERY).await;
-        keep(&inner).await;
+        inner.shutdown.sleep(FLUSH_INTERVAL).await;
+        flush(&inner).await;
     }
-    keep(&inner).await;
+    flush(&inner).await;
 }
 
-/// Adds the counts to the catalog.
-async fn keep(inner: &Inner) {
-    let mut counts: Vec<_> = std::mem::take(&mut *lock(&inner.used.0)).into_iter().collect();
+async fn flush(inner: &Inner) {
+    let mut counts = inner.usage.take();
     if counts.is_empty() {
         return;
     }
@@ -119,25 +57,25 @@ async fn keep(inner: &Inner) {
     if let Err(error) = inner.catalog.add_usage(today(), &counts).await {
         tracing::debug!(%error, "usage cannot be recorded yet");
         for ((tenant, repository), used) in counts {
-            inner.used.add(&tenant, repository, used);
+            inner.usage.add(&tenant, repository, used);
         }
     }
 }
 
 /// Archives repositories that were not used for their tenant's number of days. Days on which no
 /// node ran do not count.
-async fn look(inner: &Inner) -> Result<(), ManagerError> {
-    inner.catalog.keep_usage_since(today() - DAYS).await?;
+async fn archive_idle(inner: &Inner) -> Result<(), ManagerError> {
+    inner.catalog.expire_usage(today() - RETENTION_DAYS).await?;
     let rule = &inner.remotes.idle;
     let Some(fewest) = rule.fewest() else { return Ok(()) };
-    let days = inner.catalog.days_of_nodes().await?;
-    // The last day that is this many days ago, not counting today.
+    let days = inner.catalog.days_with_running_nodes().await?;
+    // The day before the last `idle` days on which a node ran; today does not count.
     let since = |idle: u32| days.get(idle as usize).copied().filter(|_| idle > 0);
     let Some(latest) = since(fewest) else { return Ok(()) };
     for catalog in inner.catalogs() {
         let mut after = RepositoryId(Uuid::nil());
         loop {
-            let page = catalog.idle(latest + 1, (after, PAGE)).await?;
+            let page = catalog.idle(latest + 1, (after, PAGE_SIZE)).await?;
             for one in &page {
                 let idle = rule.of(&one.tenant);
                 if since(idle).is_some_and(|since| one.last <= since) {
@@ -148,7 +86,9 @@ async fn look(inner: &Inner) -> Result<(), ManagerError> {
                 }
             }
             match page.last() {
-                Some(last) if page.len() == PAGE as usize && !inner.stopping() => after = last.id,
+                Some(last) if page.len() == PAGE_SIZE as usize && !inner.stopping() => {
+                    after = last.id
+                }
                 _ => break,
             }
         }
@@ -158,34 +98,30 @@ async fn look(inner: &Inner) -> Result<(), ManagerError> {
 
 impl RepoManager {
     pub fn count_search(&self, tenant: &str) {
-        self.inner.used.add(tenant, None, Used { searches: 1, reads: 0 });
+        self.inner.usage.add(tenant, None, UsageCounts { searches: 1, reads: 0 });
     }
 
     /// Counts a search that found something in a repository without using the index.
     pub fn count_found(&self, tenant: &str, repository: RepositoryId) {
-        self.inner.used.found(tenant, repository);
+        self.inner.usage.found(tenant, repository);
     }
 
-    /// Searches the index, and counts the search for each repository with results.
     pub fn search_into(
         &self,
         request: &SearchRequest,
         output: &dyn Output,
     ) -> Result<SearchResponse, SearchError> {
-        let counting = Counting { output, found: RwLock::default() };
+        let counting = CountingOutput { output, found: RwLock::default() };
         let answer = self.inner.index.search_into(request, &counting);
-        self.inner
-            .used
-            .searched(counting.found.into_inner().unwrap_or_else(PoisonError::into_inner));
+        self.inner.usage.searched(counting.found.into_inner());
         answer
     }
 }
 
-/// Function that returns whether a caller may find a repository.
 type MayFind<'a> = &'a (dyn Fn(&Repository) -> bool + Sync);
 
 /// Searches and reads by day, the latest first, and by repository, the most searched first.
-type Usage = (Vec<(OffsetDateTime, Used)>, Vec<RepositoryUsage>);
+type Usage = (Vec<(OffsetDateTime, UsageCounts)>, Vec<RepositoryUsage>);
 
 impl Operations<'_> {
     /// Returns the usage of the last `days`, with the `listed` most searched repositories. `only`
@@ -204,7 +140,7 @@ impl Operations<'_> {
             if may_find.is_some_and(|may_find| !may_find(&one)) {
                 return Err(ManagerError::NotFound { what: what.to_owned() });
             }
-            let used = catalog.repository_usage(self.tenant, days, MAX_USED).await?;
+            let used = catalog.repository_usage(self.tenant, days, MAX_USAGE_ROWS).await?;
             let by_day = catalog.daily_usage(self.tenant, Some(one.id), days).await?;
             return Ok((by_day, used.into_iter().filter(|used| used.id == one.id).collect()));
         }
@@ -214,28 +150,29 @@ impl Operations<'_> {
             return Ok((by_day, repositories));
         };
         let found = self.found(may_find).await?;
-        let mut repositories = catalog.repository_usage(self.tenant, days, MAX_USED).await?;
+        let mut repositories = catalog.repository_usage(self.tenant, days, MAX_USAGE_ROWS).await?;
         repositories.retain(|one| found.contains(&one.id));
         let read = repositories.iter().filter(|one| one.used.reads > 0).map(|one| one.id);
         let reads = catalog.daily_reads(self.tenant, &read.collect::<Vec<_>>(), days).await?;
         let reads_on = |day: OffsetDateTime| reads.get(&day).copied().unwrap_or(0);
-        let known =
-            by_day.into_iter().map(|(day, used)| (day, Used { reads: reads_on(day), ..used }));
-        let by_day = known.filter(|(_, used)| *used != Used::default()).collect();
+        let known = by_day
+            .into_iter()
+            .map(|(day, used)| (day, UsageCounts { reads: reads_on(day), ..used }));
+        let by_day = known.filter(|(_, used)| *used != UsageCounts::default()).collect();
         repositories.truncate(usize::try_from(listed).unwrap_or(usize::MAX));
         Ok((by_day, repositories))
     }
 
-    /// Returns all repositories of the tenant that a caller may find.
     async fn found(&self, may_find: MayFind<'_>) -> Result<HashSet<RepositoryId>, ManagerError> {
         let tenant = self.tenant.to_owned();
-        let mut filter = ListFilter { tenant, name: None, state: None, after: None, limit: PAGE };
+        let mut filter =
+            ListFilter { tenant, name: None, state: None, after: None, limit: PAGE_SIZE };
         let mut found = HashSet::new();
         loop {
             let page = self.manager.inner.catalog.list(&filter).await?;
             let all = page.iter().map(|record| &record.repository);
             found.extend(all.filter(|one| may_find(one)).map(|one| one.id));
-            if page.len() < PAGE as usize {
+            if page.len() < PAGE_SIZE as usize {
                 return Ok(found);
             }
             filter.after = page.last().map(|last| last.repository.name.clone());
@@ -243,18 +180,17 @@ impl Operations<'_> {
     }
 }
 
-/// Forwards results and collects their repositories.
-struct Counting<'a> {
+struct CountingOutput<'a> {
     output: &'a dyn Output,
     found: RwLock<HashMap<RepositoryId, Arc<RepositoryInfo>>>,
 }
 
-impl Output for Counting<'_> {
+impl Output for CountingOutput<'_> {
     fn write(&self, found: Match, into: &mut Vec<u8>) {
         let id = found.repository.id;
         let is_known = |known: &HashMap<_, _>| known.contains_key(&id);
-        if !is_known(&self.found.read().unwrap_or_else(PoisonError::into_inner)) {
-            let mut known = self.found.write().unwrap_or_else(PoisonError::into_inner);
+        if !is_known(&self.found.read()) {
+            let mut known = self.found.write();
             known.insert(id, Arc::clone(&found.repository));
         }
         self.output.write(found, into);

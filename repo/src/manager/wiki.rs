@@ -7,49 +7,41 @@ use std::path::PathBuf;
 use aeterna_index::{Ticket, TicketKind};
 use tokio::runtime::Handle;
 
-use super::documents::{DocumentSink as _, Importing};
+use super::document_source::{DocumentSink as _, Wiki};
+use super::importer::Importer;
 use super::inner::Inner;
 use crate::ManagerError;
 use crate::git::{
-    self, Document, DocumentText, Fetched, GitError, Mirror, MirrorPlace, Page, RemoteUrl,
+    self, Document, DocumentText, Fetched, GitError, Mirror, MirrorPaths, Page, RemoteUrl,
 };
 
 /// Folders in a mirror: the wiki's mirror, and its temporary folder during the first fetch.
 const FOLDERS: (&str, &str) = ("wiki", "wiki-new");
 /// File in a mirror with the commit of the wiki from which the pages were read.
-const COMMIT: &str = "wiki-commit";
+const COMMIT_FILE: &str = "wiki-commit";
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wiki {
-    /// URL of the git repository.
-    pub url: String,
-    /// Common beginning of the pages' web addresses.
-    pub pages: String,
-}
-
-/// Mirror that receives the pages of a wiki.
-pub(super) struct WikiPlace<'a> {
+pub(super) struct WikiMirror<'a> {
     pub(super) inner: &'a Inner,
     pub(super) runtime: &'a Handle,
     pub(super) tenant: &'a str,
     pub(super) mirror: &'a Mirror,
 }
 
-impl WikiPlace<'_> {
+impl WikiMirror<'_> {
     fn path(&self, name: &str) -> PathBuf {
         self.mirror.path().join(name)
     }
 
     /// Returns the commit whose pages the mirror has; empty if it has none.
     fn commit(&self) -> String {
-        fs::read_to_string(self.path(COMMIT)).unwrap_or_default()
+        fs::read_to_string(self.path(COMMIT_FILE)).unwrap_or_default()
     }
 
     /// Updates the pages to the wiki's current commit. Blocks.
     pub(super) fn read(
         &self,
         wiki: Option<&Wiki>,
-        into: &mut Importing<'_>,
+        into: &mut Importer<'_>,
         stop: &(dyn Fn() -> bool + Sync),
     ) -> Result<(), ManagerError> {
         let fetched = match wiki {
@@ -69,14 +61,14 @@ impl WikiPlace<'_> {
                 let document = document(wiki, page);
                 gone.remove(&document.folder);
                 into.put(document);
-                into.keep_many()
+                into.commit_if_full()
             })?;
         }
         for folder in gone {
             into.put(Document::gone(branch, folder));
         }
-        into.keep()?;
-        Ok(git::write_durably(&self.path(COMMIT), commit.as_bytes())?)
+        into.commit()?;
+        Ok(git::write_durably(&self.path(COMMIT_FILE), commit.as_bytes())?)
     }
 
     /// Returns `None` if the wiki has no pages.
@@ -87,12 +79,13 @@ impl WikiPlace<'_> {
     ) -> Result<Option<Fetched>, ManagerError> {
         let url = RemoteUrl::parse_stored(&wiki.url, &self.inner.config.git)?;
         let (home, temporary) = (self.path(FOLDERS.0), self.path(FOLDERS.1));
-        let place = MirrorPlace { home: &home, temporary: &temporary };
-        let fetched = self.inner.ask(self.runtime, (self.tenant, &url), stop, |remote, context| {
-            git::fetch_from(remote, place, &[], false, context)
-        });
+        let place = MirrorPaths { home: &home, temporary: &temporary };
+        let fetched =
+            self.inner.call_remote(self.runtime, (self.tenant, &url), stop, |remote, context| {
+                git::fetch_from(remote, place, &[], false, context)
+            });
         git::remove_folder(&temporary)?;
-        unless_there_is_none(fetched, !self.commit().is_empty())
+        allow_missing_wiki(fetched, !self.commit().is_empty())
     }
 
     /// Whether the wiki has other pages than the mirror. Blocks.
@@ -103,22 +96,19 @@ impl WikiPlace<'_> {
         let (known, temporary) = (Mirror::open(&self.path(FOLDERS.0))?, self.path(FOLDERS.1));
         let stop = || self.inner.stopping();
         let asked =
-            self.inner.ask(
-                self.runtime,
-                (self.tenant, &url),
-                &stop,
-                |remote, context| match &known {
+            self.inner.call_remote(self.runtime, (self.tenant, &url), &stop, |remote, context| {
+                match &known {
                     Some(known) => git::has_changed(remote, known, &[], context),
                     None => git::check(remote, &temporary, context).map(|()| true),
-                },
-            );
-        Ok(unless_there_is_none(asked, has_pages)?.unwrap_or(has_pages))
+                }
+            });
+        Ok(allow_missing_wiki(asked, has_pages)?.unwrap_or(has_pages))
     }
 }
 
 /// Returns `None` for a wiki without pages, which has no git repository. Some forges report that
 /// only to users with access, and ask others to sign in.
-fn unless_there_is_none<T>(
+fn allow_missing_wiki<T>(
     asked: Result<T, ManagerError>,
     has_pages: bool,
 ) -> Result<Option<T>, ManagerError> {

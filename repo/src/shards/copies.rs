@@ -17,10 +17,10 @@ use tokio::time::Instant;
 use tracing::Instrument;
 use tracing::field::Empty;
 
-use super::held::{Held, ShardSource, ShardState, Shards};
+use super::backend::{ShardBackend, ShardEvent};
+use super::folder::{PreparedFolder, ShardPaths, is_manifest};
 use super::mistakes::{Mistake, is_made};
-use super::places::{Places, Prepared, is_manifest};
-use super::world::{Notice, World};
+use super::registry::{ShardHandle, ShardSource, ShardState, Shards};
 use crate::cold_storage::{
     ColdError, ColdFile, ColdManifest, ColdProgress, Position, empty_folder,
 };
@@ -29,54 +29,48 @@ use crate::{ManagerError, blocking, spans};
 
 /// Idle shards are polled at most this many times less often.
 const IDLE_FACTOR: u32 = 5;
-/// The time since the last change is divided by this to get the interval between polls.
-const IDLE_SHARE: u32 = 10;
-/// Longest pause between checks for copies that are due.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// The polling interval is the time since the last change, divided by this number.
+const IDLE_TIME_DIVISOR: u32 = 10;
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How current a copy is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Following {
+pub struct CopyStatus {
     /// The owner's upload that the copy equals; `None` if there was none yet.
     pub position: Option<Position>,
     /// Milliseconds since the copy was last known to have everything that was uploaded.
     pub behind_ms: u64,
 }
 
-/// The state of a copy.
 #[derive(Clone, Debug)]
-pub(crate) struct Copied {
+pub(crate) struct CopyState {
     content: Option<ColdManifest>,
     /// The last manifest that was found, with or without files.
     seen: Option<Position>,
     /// Time at which the copy had everything that was uploaded.
     current_at: Instant,
-    /// Time of the last poll.
-    looked_at: Instant,
+    polled_at: Instant,
     /// Time of the last listing, and the owner's epoch at that time.
     listed: (Instant, u64),
-    /// Time at which something newer was last found.
     changed_at: Instant,
     failing: bool,
-    /// Whether the folder may hold more than `content`, as this node owned the shard and is to own
-    /// it again.
-    goes_on: bool,
+    /// Whether the folder may hold commits after `content`, because this node owned the shard and
+    /// is to own it again.
+    may_be_ahead: bool,
 }
 
-impl Copied {
-    /// Creates the state after a listing; `listed` is its time and the owner's epoch.
+impl CopyState {
     fn new(seen: Option<Position>, content: Option<ColdManifest>, listed: (Instant, u64)) -> Self {
-        let (at, failing, goes_on) = (listed.0, false, false);
+        let (at, failing, may_be_ahead) = (listed.0, false, false);
         Self {
             content,
             seen,
             current_at: at,
-            looked_at: at,
+            polled_at: at,
             listed,
             changed_at: at,
             failing,
-            goes_on,
+            may_be_ahead,
         }
     }
 
@@ -85,154 +79,154 @@ impl Copied {
         let every = config.follow_every;
         // The next poll must come before the copy counts as stale.
         let longest = (every * IDLE_FACTOR).min(config.stale_after / 2).max(every);
-        self.looked_at.elapsed() >= (self.changed_at.elapsed() / IDLE_SHARE).clamp(every, longest)
+        self.polled_at.elapsed()
+            >= (self.changed_at.elapsed() / IDLE_TIME_DIVISOR).clamp(every, longest)
     }
 
-    /// Returns whether to list all manifests, instead of asking only for the owner's next one, as
-    /// there may be another owner.
-    fn is_to_list(&self, epoch: u64, config: &ClusterShards) -> bool {
+    /// A listing also finds the manifests of another owner; a request for the next manifest does
+    /// not.
+    fn should_list(&self, epoch: u64, config: &ClusterShards) -> bool {
         self.listed.1 != epoch || self.listed.0.elapsed() >= config.list_every
     }
 
-    /// Returns the content that the folder equals, unless it may hold more.
+    /// Returns the folder's content, or `None` if the folder may be ahead of it.
     fn equals(&self) -> Option<&ColdManifest> {
-        self.content.as_ref().filter(|_| !self.goes_on)
+        self.content.as_ref().filter(|_| !self.may_be_ahead)
     }
 
     pub(crate) fn behind(&self) -> Duration {
         self.current_at.elapsed()
     }
 
-    pub(crate) fn following(&self) -> Following {
-        Following {
+    pub(crate) fn following(&self) -> CopyStatus {
+        CopyStatus {
             position: self.content.as_ref().map(|content| content.position),
             behind_ms: u64::try_from(self.behind().as_millis()).unwrap_or(u64::MAX),
         }
     }
 }
 
-/// Updates copies until the node stops.
-pub async fn follow<W: World>(world: Arc<W>, shards: Arc<Shards>) {
-    let mut looks = JoinSet::new();
+pub async fn follow<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
+    let mut polls = JoinSet::new();
     let mut running = HashSet::new();
-    while !world.is_stopping() {
+    while !backend.is_stopping() {
         for held in shards.all_held().into_iter().filter(|held| held.is_replica()) {
             if running.len() >= shards.config.follows.max(1) {
                 break;
             }
-            let is_due = held.with_copied(|copy| copy.is_due(&shards.config)) == Some(true);
+            let is_due = held.with_copy_state(|copy| copy.is_due(&shards.config)) == Some(true);
             if is_due && running.insert(held.shard) {
-                let (world, shards, shard) = (world.clone(), shards.clone(), held.shard);
+                let (backend, shards, shard) = (backend.clone(), shards.clone(), held.shard);
                 let span = tracing::info_span!(parent: None, "follow", shard, trace_id = Empty);
                 let following = async move {
-                    follow_one(&*world, &shards, &held).await;
+                    follow_one(&*backend, &shards, &held).await;
                     shard
                 };
-                looks.spawn(following.instrument(spans::begun(span, "follow")));
+                polls.spawn(following.instrument(spans::begin_trace(span, "follow")));
             }
         }
         tokio::select! {
             biased;
             () = shards.follow.notified() => {}
-            Some(shard) = looks.join_next(), if !looks.is_empty() => match shard {
+            Some(shard) = polls.join_next(), if !polls.is_empty() => match shard {
                 Ok(shard) => drop(running.remove(&shard)),
                 Err(error) => {
                     tracing::error!(%error, "following a shard's owner ended without a result");
-                    looks.shutdown().await;
+                    polls.shutdown().await;
                     running.clear();
                 }
             },
-            () = tokio::time::sleep(LOOK_EVERY.min(shards.config.follow_every / 4)) => {}
+            () = tokio::time::sleep(CHECK_INTERVAL.min(shards.config.follow_every / 4)) => {}
         }
     }
-    looks.shutdown().await;
+    polls.shutdown().await;
 }
 
 /// Makes a copy of a shard, and returns how many bytes were fetched. The caller must hold the
-/// shard's turn. If this node `is_owner`, a folder with changes since the newest upload is kept, as
+/// shard's lock. If this node `is_owner`, a folder with changes since the newest upload is kept, as
 /// no other node has them.
 pub(crate) async fn copy(
-    world: &impl World,
+    backend: &impl ShardBackend,
     shards: &Shards,
-    held: &Arc<Held>,
+    held: &Arc<ShardHandle>,
     is_owner: bool,
     progress: ColdProgress,
 ) -> Result<u64, ManagerError> {
     shards.check_claim().await?;
     let asked = Instant::now();
-    world.notice(held, Notice::Asks { due: u64::MAX });
+    backend.notice(held, ShardEvent::Asks { due: u64::MAX });
     let (seen, content) = shards.config.cold.newest_above(held.shard, None).await?;
-    let told = held.clone();
+    let handle = held.clone();
     let progress: ColdProgress = Arc::new(move |done, total| {
-        told.set_state(ShardState::Restoring { done, total });
+        handle.set_state(ShardState::Restoring { done, total });
         progress(done, total);
     });
-    let goes_on = is_owner && has_gone_on(world, shards, held.shard, content.as_ref()).await?;
-    let bytes = match goes_on {
+    let may_be_ahead =
+        is_owner && is_folder_current(backend, shards, held.shard, content.as_ref()).await?;
+    let bytes = match may_be_ahead {
         true => {
-            world.open(held.shard).await?;
+            backend.open(held.shard).await?;
             0
         }
-        false => copy_content(world, shards, held, content.as_ref(), progress).await?,
+        false => copy_content(backend, shards, held, content.as_ref(), progress).await?,
     };
-    world.show_copy(held).await?;
-    world.notice(held, Notice::IsCurrent);
-    let copied = Copied::new(seen, content, (asked, held.epoch));
-    held.set_copied(Some(Copied { goes_on, ..copied }));
+    backend.show_copy(held).await?;
+    backend.notice(held, ShardEvent::IsCurrent);
+    let copied = CopyState::new(seen, content, (asked, held.epoch));
+    held.set_copy_state(Some(CopyState { may_be_ahead, ..copied }));
     Ok(bytes)
 }
 
 /// Returns whether a shard's folder holds what cold storage has, possibly with later changes.
-async fn has_gone_on(
-    world: &impl World,
+async fn is_folder_current(
+    backend: &impl ShardBackend,
     shards: &Shards,
     shard: u32,
     content: Option<&ColdManifest>,
 ) -> Result<bool, ManagerError> {
-    let (places, id, content) = (world.places(shard), shards.config.cluster, content.cloned());
+    let (places, id, content) = (backend.places(shard), shards.config.cluster, content.cloned());
     blocking::run("look-at-shard", move || Ok(places.is_current(id, content.as_ref()))).await
 }
 
 /// Opens a closed shard with this content, and returns how many bytes were fetched.
 async fn copy_content(
-    world: &impl World,
+    backend: &impl ShardBackend,
     shards: &Shards,
-    held: &Arc<Held>,
+    held: &Arc<ShardHandle>,
     content: Option<&ColdManifest>,
     progress: ColdProgress,
 ) -> Result<u64, ManagerError> {
-    let (places, id) = (world.places(held.shard), shards.config.cluster);
+    let (places, id) = (backend.places(held.shard), shards.config.cluster);
     let Some(content) = content else {
-        world.replace(held.shard, Box::new(move || Ok(places.clear()?))).await?;
+        backend.replace(held.shard, Box::new(move || Ok(places.clear()?))).await?;
         return Ok(0);
     };
     let wanted = content.clone();
     let is_here = blocking::run("look-at-copy", move || Ok(places.is_copy(id, &wanted))).await?;
     if is_here {
-        let (places, wanted) = (world.places(held.shard), content.clone());
+        let (places, wanted) = (backend.places(held.shard), content.clone());
         let exchange = move || places.write_origin(id, Some(&wanted));
-        world.replace(held.shard, Box::new(exchange)).await?;
+        backend.replace(held.shard, Box::new(exchange)).await?;
         return Ok(0);
     }
-    let prepared = install(world, shards, held, (None, content), progress).await?;
+    let prepared = install(backend, shards, held, (None, content), progress).await?;
     match prepared.lost.into_iter().next() {
         Some(key) => Err(ColdError::Missing { key }.into()),
         None => Ok(prepared.bytes),
     }
 }
 
-/// Polls for something newer, and installs it.
-async fn follow_one(world: &impl World, shards: &Shards, held: &Arc<Held>) {
-    let turn = shards.turn(held.shard);
+async fn follow_one(backend: &impl ShardBackend, shards: &Shards, held: &Arc<ShardHandle>) {
+    let lock = shards.shard_lock(held.shard);
     // The shard is being taken over or released.
-    let Ok(_turn) = turn.try_lock() else { return };
+    let Ok(_guard) = lock.try_lock() else { return };
     let is_it = shards.held(held.shard).is_some_and(|now| Arc::ptr_eq(&now, held));
-    let Some(copied) = held.copied().filter(|_| is_it && held.is_replica()) else { return };
-    let looked_at = Instant::now();
+    let Some(copied) = held.copy_state().filter(|_| is_it && held.is_replica()) else { return };
+    let polled_at = Instant::now();
     let result = tokio::select! {
         biased;
         () = held.stop.notified() => return,
-        result = newer(world, shards, held, &copied, looked_at) => result,
+        result = fetch_newer(backend, shards, held, &copied, polled_at) => result,
     };
     let copied = match result {
         Ok(copied) => copied,
@@ -242,72 +236,72 @@ async fn follow_one(world: &impl World, shards: &Shards, held: &Arc<Held>) {
                 tracing::warn!(shard = held.shard, %error, "a replica cannot follow its owner");
             }
             if is_made(Mistake::FailedLookCounts) {
-                world.notice(held, Notice::IsCurrent);
+                backend.notice(held, ShardEvent::IsCurrent);
             }
-            Copied { looked_at, failing: true, ..copied }
+            CopyState { polled_at, failing: true, ..copied }
         }
     };
-    held.set_copied(Some(copied));
+    held.set_copy_state(Some(copied));
 }
 
-async fn newer(
-    world: &impl World,
+async fn fetch_newer(
+    backend: &impl ShardBackend,
     shards: &Shards,
-    held: &Arc<Held>,
-    before: &Copied,
-    looked_at: Instant,
-) -> Result<Copied, ManagerError> {
+    held: &Arc<ShardHandle>,
+    before: &CopyState,
+    polled_at: Instant,
+) -> Result<CopyState, ManagerError> {
     let cold = &shards.config.cold;
-    let is_to_list = before.is_to_list(held.epoch, &shards.config);
+    let should_list = before.should_list(held.epoch, &shards.config);
     // Uploads of another owner are found only by listing.
-    let asked = before.seen.filter(|_| !is_to_list);
+    let asked = before.seen.filter(|_| !should_list);
     let due = asked.map_or(u64::MAX, |seen| seen.epoch);
-    world.notice(held, Notice::Asks { due });
+    backend.notice(held, ShardEvent::Asks { due });
     let (seen, found) = match asked {
         Some(seen) => cold.following(held.shard, seen).await?,
         None => cold.newest_above(held.shard, before.seen).await?,
     };
-    let listed = if is_to_list { (looked_at, held.epoch) } else { before.listed };
-    let changed_at = if seen.is_some() { looked_at } else { before.changed_at };
+    let listed = if should_list { (polled_at, held.epoch) } else { before.listed };
+    let changed_at = if seen.is_some() { polled_at } else { before.changed_at };
     let seen = seen.or(before.seen);
-    let now = Copied { seen, listed, changed_at, ..Copied::new(seen, None, (looked_at, 0)) };
+    let now = CopyState { seen, listed, changed_at, ..CopyState::new(seen, None, (polled_at, 0)) };
     let Some(content) = found else {
-        world.notice(held, Notice::IsCurrent);
-        let (content, goes_on) = (before.content.clone(), before.goes_on);
-        return Ok(Copied { content, goes_on, ..now });
+        backend.notice(held, ShardEvent::IsCurrent);
+        let (content, may_be_ahead) = (before.content.clone(), before.may_be_ahead);
+        return Ok(CopyState { content, may_be_ahead, ..now });
     };
     // The same content under another epoch is not newer.
     if before.content.as_ref().is_some_and(|known| known.origin == content.origin) {
-        world.notice(held, Notice::IsCurrent);
-        return Ok(Copied { content: Some(content), goes_on: before.goes_on, ..now });
+        backend.notice(held, ShardEvent::IsCurrent);
+        return Ok(CopyState { content: Some(content), may_be_ahead: before.may_be_ahead, ..now });
     }
     let quiet = Arc::new(|_, _| {});
-    let prepared = install(world, shards, held, (before.equals(), &content), quiet).await?;
+    let prepared = install(backend, shards, held, (before.equals(), &content), quiet).await?;
     if let Some(key) = prepared.lost.into_iter().next() {
         return Err(ColdError::Missing { key }.into());
     }
     // Content that the owner has uploaded but not yet recorded in the catalog does not count as
     // outdated.
-    world.show_newer(held).await?;
-    world.notice(held, Notice::IsCurrent);
+    backend.show_newer(held).await?;
+    backend.notice(held, ShardEvent::IsCurrent);
     tracing::debug!(shard = held.shard, at = %content.position, "a copy was brought up to date");
-    Ok(Copied { content: Some(content), ..now })
+    Ok(CopyState { content: Some(content), ..now })
 }
 
-/// Updates an open copy to the content with which its new owner, this node, starts. The copy stays
-/// open. The caller must hold the shard's turn.
+/// Updates an open copy to the content with which this node starts as the owner. The copy stays
+/// open. The caller must hold the shard's lock.
 pub(crate) async fn catch_up(
-    world: &impl World,
+    backend: &impl ShardBackend,
     shards: &Shards,
-    held: &Arc<Held>,
+    held: &Arc<ShardHandle>,
     content: Option<ColdManifest>,
     progress: ColdProgress,
-) -> Result<Prepared, ManagerError> {
-    let copied = held.copied();
-    if copied.as_ref().is_some_and(|copied| copied.goes_on)
-        && has_gone_on(world, shards, held.shard, content.as_ref()).await?
+) -> Result<PreparedFolder, ManagerError> {
+    let copied = held.copy_state();
+    if copied.as_ref().is_some_and(|copied| copied.may_be_ahead)
+        && is_folder_current(backend, shards, held.shard, content.as_ref()).await?
     {
-        return Ok(Prepared::local(content));
+        return Ok(PreparedFolder::local(content));
     }
     let known = copied.and_then(|copied| copied.equals().cloned());
     match content {
@@ -315,22 +309,22 @@ pub(crate) async fn catch_up(
             if known.as_ref().is_none_or(|known| known.origin != content.origin)
                 && !is_made(Mistake::PromotedAsItIs) =>
         {
-            install(world, shards, held, (known.as_ref(), &content), progress).await
+            install(backend, shards, held, (known.as_ref(), &content), progress).await
         }
-        content => Ok(Prepared::local(content.or(known))),
+        content => Ok(PreparedFolder::local(content.or(known))),
     }
 }
 
 /// Replaces the content of a shard's folder, which is `known`, and opens it. If files are lost,
-/// nothing changes, except for the shard's owner: see [`Prepared::lost`].
+/// nothing changes, except for the shard's owner: see [`PreparedFolder::lost`].
 async fn install(
-    world: &impl World,
+    backend: &impl ShardBackend,
     shards: &Shards,
-    held: &Arc<Held>,
+    held: &Arc<ShardHandle>,
     (known, content): (Option<&ColdManifest>, &ColdManifest),
     progress: ColdProgress,
-) -> Result<Prepared, ManagerError> {
-    let places = world.places(held.shard);
+) -> Result<PreparedFolder, ManagerError> {
+    let places = backend.places(held.shard);
     let (old, new) = (known.cloned(), content.clone());
     let (places, missing) = blocking::run("link-copy", move || {
         empty_folder(&places.restoring)?;
@@ -348,20 +342,20 @@ async fn install(
     let is_whole = lost.is_empty();
     let may_lack = !held.is_replica() && !lost.iter().any(|key| is_manifest(content, key));
     let mut here = known.cloned();
-    if is_whole || held.copied().is_some() && may_lack {
+    if is_whole || held.copy_state().is_some() && may_lack {
         here = Some(content.clone());
         let (cluster_id, content) = (shards.config.cluster, content.clone());
         let exchange = move || places.exchange(cluster_id, &content);
-        world.replace(held.shard, Box::new(exchange)).await?;
+        backend.replace(held.shard, Box::new(exchange)).await?;
     }
     let bytes = missing.bytes();
     let source = ShardSource::ColdStorage;
-    Ok(Prepared { source, bytes, content: here, is_durable: true, lost })
+    Ok(PreparedFolder { source, bytes, content: here, is_durable: true, lost })
 }
 
 /// Links a local file into the new content if it is the same, and returns whether it is.
 fn link(
-    places: &Places,
+    places: &ShardPaths,
     name: &str,
     file: &ColdFile,
     known: Option<&ColdManifest>,

@@ -17,19 +17,19 @@ pub enum Mistake {
 
 #[cfg(feature = "mistakes")]
 mod chosen {
-    use std::sync::{Mutex, PoisonError};
+    use parking_lot::Mutex;
 
     use super::Mistake;
 
     static MADE: Mutex<Option<Mistake>> = Mutex::new(None);
 
     pub fn is_made(mistake: Mistake) -> bool {
-        *MADE.lock().unwrap_or_else(PoisonError::into_inner) == Some(mistake)
+        *MADE.lock() == Some(mistake)
     }
 
     /// Makes this mistake, or none, in the whole process from now on.
     pub fn make(mistake: Option<Mistake>) {
-        *MADE.lock().unwrap_or_else(PoisonError::into_inner) = mistake;
+        *MADE.lock() = mistake;
     }
 }
 

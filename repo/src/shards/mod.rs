@@ -1,22 +1,26 @@
-//! The life of a shard on a node of a cluster: taking it over, copying, uploading, handing it over
-//! and releasing it.
+//! Lifecycle of a shard on a node of a cluster: takeover, copying, upload, handover and release.
 //!
 //! This module decides which content a shard's folder may hold, and when the shard may be searched,
-//! written and uploaded. A [`World`] provides the content: real indexes in the repository manager,
-//! models of them in the simulation.
+//! written and uploaded. A [`ShardBackend`] provides the content: real indexes in the repository
+//! manager, models of them in the simulation.
 
+mod backend;
 mod copies;
-mod held;
-mod life;
+mod folder;
+mod lifecycle;
 pub mod mistakes;
-mod places;
+mod registry;
 mod uploads;
-mod world;
 
-pub use self::copies::{Following, follow};
-pub use self::held::{Activated, Held, HeldShard, SearchedCopy, ShardSource, ShardState, Shards};
-pub use self::life::{activate, hand_over, release, replicate};
-pub use self::places::Places;
-pub(crate) use self::places::remove_leftovers;
+pub use self::backend::{Exchange, ShardBackend, ShardEvent};
+pub use self::copies::{CopyStatus, follow};
+pub use self::folder::ShardPaths;
+pub(crate) use self::folder::remove_leftovers;
+pub use self::lifecycle::{activate, hand_over, release, replicate};
+pub use self::registry::{
+    Activated, SearchedCopy, ShardHandle, ShardSource, ShardState, ShardStatus, Shards,
+};
 pub use self::uploads::upload;
-pub use self::world::{Exchange, Notice, World};
+
+#[doc(hidden)]
+pub use crate::compat::shards::*;

@@ -11,14 +11,14 @@ use aeterna_repo::{DEFAULT_TENANT, RemoteAccess, RepoManager, Stage, State};
 use fail::FailScenario;
 use tempfile::TempDir;
 
-use super::{PATIENCE, add, config, content, origin, wait};
+use super::{TIMEOUT, add, config, content, origin, wait};
 
 /// Failpoints between the request to archive a repository and its end.
 const ARCHIVE_STEPS: [&str; 4] =
     ["archive-stored", "archive-recorded", "archive-unindexed", "archive-cleared"];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_archive_is_whole_whatever_step_fails() {
+async fn archive_is_complete_after_any_failed_step() {
     for step in ARCHIVE_STEPS {
         let scenario = FailScenario::setup();
         fail::cfg(step, "2*return->off").unwrap();
@@ -39,10 +39,11 @@ async fn a_repository_is_archived_once_searches_leave_it_out() {
     fail::cfg("archive-recorded", "pause").unwrap();
     operations.archive(id).await.unwrap();
     let now = async || manager.get(DEFAULT_TENANT, id).await.unwrap();
-    let stage =
-        async || operations.keepings(&[now().await]).await.unwrap()[&id].stage(State::Ready);
+    let stage = async || {
+        operations.archive_statuses(&[now().await]).await.unwrap()[&id].stage(State::Ready)
+    };
     let is_indexed = || manager.index().shard_of(id).unwrap().revisions(id).is_some();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let pause = async || {
         assert!(Instant::now() < deadline);
         tokio::time::sleep(Duration::from_millis(1)).await;

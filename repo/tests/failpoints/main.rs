@@ -24,11 +24,9 @@ use fail::FailScenario;
 use tempfile::TempDir;
 use uuid::Uuid;
 
-const PATIENCE: Duration = Duration::from_secs(60);
-/// Pause of indexing after a disk was full.
+const TIMEOUT: Duration = Duration::from_secs(60);
 const DISK_FULL_PAUSE: Duration = Duration::from_millis(500);
 
-/// Failpoints between a request and its end.
 const STEPS: [&str; 6] =
     ["fetch-objects", "fetch-refs", "fetch-rename", "job-fetched", "index-apply", "job-indexed"];
 
@@ -97,7 +95,7 @@ async fn wait(
             receiver.changed().await.expect("the repository is gone");
         }
     };
-    tokio::time::timeout(PATIENCE, waiting).await.expect("in time")
+    tokio::time::timeout(TIMEOUT, waiting).await.expect("in time")
 }
 
 async fn content(manager: &RepoManager, id: RepositoryId) -> Vec<u8> {
@@ -187,7 +185,7 @@ async fn a_full_disk_pauses_indexing_and_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_job_that_runs_when_the_disk_is_nearly_full_is_stopped_and_done_when_there_is_room() {
+async fn low_disk_space_cancels_a_running_job_until_space_is_free() {
     for step in ["fetch-objects", "job-fetched"] {
         let scenario = FailScenario::setup();
         fail::cfg(step, "pause").unwrap();
@@ -222,7 +220,7 @@ async fn a_job_that_runs_when_the_disk_is_nearly_full_is_stopped_and_done_when_t
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_panic_fails_its_job_alone() {
+async fn a_panic_fails_only_its_job() {
     for step in ["fetch-objects", "index-apply"] {
         let scenario = FailScenario::setup();
         fail::cfg(step, "1*panic->off").unwrap();
@@ -240,7 +238,7 @@ async fn a_panic_fails_its_job_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removal_that_fails_is_done_in_the_end() {
+async fn a_failed_removal_is_retried() {
     for step in ["remove-index", "remove-mirror", "remove-row"] {
         let scenario = FailScenario::setup();
         let (data, origin) = (TempDir::new().unwrap(), origin());
@@ -256,7 +254,7 @@ async fn a_removal_that_fails_is_done_in_the_end() {
         // A restart finds the removal and completes it.
         let manager = open(&data).await;
         let mirrors = config(&data).base_path;
-        tokio::time::timeout(PATIENCE, async {
+        tokio::time::timeout(TIMEOUT, async {
             while std::fs::read_dir(&mirrors).unwrap().count() > 0
                 || manager.index().shard_of(id).unwrap().revisions(id).is_some()
             {
@@ -271,7 +269,7 @@ async fn a_removal_that_fails_is_done_in_the_end() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_catalog_has_done_is_finished_where_nobody_heard_of_it() {
+async fn committed_changes_are_finished_though_the_answer_was_lost() {
     let scenario = FailScenario::setup();
     fail::cfg("add-unheard", "return").unwrap();
     let (data, origin) = (TempDir::new().unwrap(), origin());
@@ -288,7 +286,7 @@ async fn what_the_catalog_has_done_is_finished_where_nobody_heard_of_it() {
     manager.remove(id).await.unwrap_err();
     fail::remove("remove-unheard");
     assert!(manager.get(DEFAULT_TENANT, id).await.is_err(), "hidden all the same");
-    tokio::time::timeout(PATIENCE, async {
+    tokio::time::timeout(TIMEOUT, async {
         while manager.index().shard_of(id).unwrap().revisions(id).is_some() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
@@ -347,7 +345,7 @@ async fn a_job_that_wakes_up_after_its_shard_was_taken_over_changes_nothing() {
         let catalog = Catalog::open(&database, 1, 100).await.unwrap();
         catalog.raise_epoch(Fence { shard: 0, epoch: 2 }).await.unwrap();
         fail::remove(step);
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while a.holds(0).is_some() {
             assert!(Instant::now() < deadline, "{:?}", a.shard_states());
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -367,7 +365,7 @@ async fn a_job_that_wakes_up_after_its_shard_was_taken_over_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_first_indexing_that_was_cut_off_is_not_older_than_anything() {
+async fn an_interrupted_first_indexing_is_not_outdated() {
     let scenario = FailScenario::setup();
     let (shared, origin) = (TempDir::new().unwrap(), origin());
     let a = member(&shared, "a").await;
@@ -392,7 +390,7 @@ async fn a_first_indexing_that_was_cut_off_is_not_older_than_anything() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shard_that_cannot_be_restored_says_so_and_is_taken_over_when_it_can_be() {
+async fn a_failed_restore_is_reported_and_can_be_retried() {
     let scenario = FailScenario::setup();
     let shared = TempDir::new().unwrap();
     let a = member(&shared, "a").await;
@@ -415,7 +413,7 @@ fn is_seen(manager: &RepoManager, id: RepositoryId) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_copy_that_becomes_its_own_finds_nothing_that_was_removed_meanwhile() {
+async fn a_promoted_copy_hides_repositories_removed_during_the_takeover() {
     let scenario = FailScenario::setup();
     let (shared, origin) = (TempDir::new().unwrap(), origin());
     let id = indexed_and_released(&shared, &origin).await;
@@ -427,7 +425,7 @@ async fn a_copy_that_becomes_its_own_finds_nothing_that_was_removed_meanwhile() 
     let taking_over = tokio::spawn(async move { taker.activate_shard(0, 2, quiet()).await });
     let database = DatabaseUrl::sqlite(&shared.path().join("catalog.db"));
     let catalog = Catalog::open(&database, 1, 100).await.unwrap();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while catalog.under(Fence { shard: 0, epoch: 2 }).mark_removed(id).await.is_err() {
         assert!(Instant::now() < deadline, "{:?}", b.shard_states());
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -479,7 +477,7 @@ async fn a_restored_shard_is_served_before_it_is_durable_and_restored_anew_after
     let source = b.activate_shard(0, 2, quiet()).await.unwrap().source;
     assert_eq!(source, ShardSource::ColdStorage);
     wait(&b, id, |now| ready(now) && now.revisions.len() == 1).await;
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while content(&b, id).await != b"second" || !index.join("0000.origin").exists() {
         assert!(Instant::now() < deadline, "{:?}", b.shard_states());
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -499,7 +497,7 @@ async fn a_restored_shard_that_cannot_be_synced_is_given_up_and_restored_anew() 
     fail::cfg("sync-shard", "1*return->off").unwrap();
     let b = member(&shared, "b").await;
     b.activate_shard(0, 2, quiet()).await.unwrap();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !matches!(b.shard_states().remove(0).state, ShardState::Failed { .. }) {
         assert!(Instant::now() < deadline, "{:?}", b.shard_states());
         tokio::time::sleep(Duration::from_millis(5)).await;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use aeterna_index::{Part, RepositoryId};
 use aeterna_repo::catalog::{
-    Catalog, CatalogError, FetchedFacts, IndexedFacts, Inserted, JobKind, NewRepository, Parts,
-    Record,
+    Catalog, CatalogError, FetchedFacts, IndexedFacts, InsertOutcome, JobKind, NewRepository,
+    PartLayout, Record,
 };
 use aeterna_repo::{DatabaseUrl, EventKind, ListFilter, ManagerError, State};
 use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection};
@@ -21,7 +21,6 @@ const POSTGRES: &str = "AETERNA_TEST_POSTGRES_URL";
 /// transaction.
 const PGBOUNCER: &str = "AETERNA_TEST_PGBOUNCER_URL";
 
-/// A new database of each kind.
 pub struct Databases {
     _folder: TempDir,
     pub urls: Vec<DatabaseUrl>,
@@ -87,7 +86,7 @@ pub fn new(name: &str, url: &str) -> NewRepository {
 
 pub async fn inserted(catalog: &Catalog, new: &NewRepository) -> Record {
     match catalog.insert(new).await.unwrap() {
-        Inserted::New(record) => record,
+        InsertOutcome::New(record) => record,
         other => panic!("{other:?}"),
     }
 }
@@ -108,7 +107,7 @@ async fn names(catalog: &Catalog, filter: &ListFilter) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn what_is_inserted_is_read_back() {
+async fn an_inserted_repository_is_read_back() {
     for catalog in Databases::new().await.open().await {
         let wanted = new("a/b", "https://example.org/a/b");
         let record = inserted(&catalog, &wanted).await;
@@ -132,9 +131,13 @@ async fn names_and_urls_are_unique_in_a_tenant() {
         let first = new("a/b", "https://example.org/a/b");
         inserted(&catalog, &first).await;
         let same_url = catalog.insert(&new("x/y", "https://example.org/a/b")).await.unwrap();
-        assert!(matches!(same_url, Inserted::SameUrl(found) if found.repository.id == first.id));
+        assert!(
+            matches!(same_url, InsertOutcome::SameUrl(found) if found.repository.id == first.id)
+        );
         let same_name = catalog.insert(&new("a/b", "https://example.org/x/y")).await.unwrap();
-        assert!(matches!(same_name, Inserted::NameTaken(found) if found.repository.id == first.id));
+        assert!(
+            matches!(same_name, InsertOutcome::NameTaken(found) if found.repository.id == first.id)
+        );
         let mut other = new("a/b", "https://example.org/a/b");
         other.tenant = "other".to_owned();
         inserted(&catalog, &other).await;
@@ -144,7 +147,7 @@ async fn names_and_urls_are_unique_in_a_tenant() {
 }
 
 #[tokio::test]
-async fn no_name_holds_a_nul() {
+async fn names_with_a_nul_find_nothing() {
     for catalog in Databases::new().await.open().await {
         inserted(&catalog, &new("a/b", "https://example.org/a/b")).await;
         assert!(catalog.find_name("default", "a/b\0").await.unwrap().is_none());
@@ -177,13 +180,13 @@ async fn folders_that_shared_a_url_key_get_their_own() {
 }
 
 #[tokio::test]
-async fn adding_the_same_at_the_same_time_adds_it_once() {
+async fn concurrent_inserts_of_one_url_add_it_once() {
     for catalog in Databases::new().await.open().await {
         let adding = (0..8).map(|_| {
             let catalog = catalog.clone();
             tokio::spawn(async move {
                 let new = new("a/b", "https://example.org/a/b");
-                matches!(catalog.insert(&new).await.unwrap(), Inserted::New(_))
+                matches!(catalog.insert(&new).await.unwrap(), InsertOutcome::New(_))
             })
         });
         let mut added = 0;
@@ -220,7 +223,7 @@ async fn lists_are_filtered_and_paged() {
 }
 
 #[tokio::test]
-async fn states_follow_their_table() {
+async fn only_listed_state_transitions_are_allowed() {
     for catalog in Databases::new().await.open().await {
         let id = inserted(&catalog, &new("a/b", "u")).await.repository.id;
         for state in [State::Cloning, State::Cloning, State::Indexing, State::Error, State::Cloning]
@@ -279,7 +282,7 @@ async fn an_indexing_is_recorded_with_its_revisions() {
         assert_eq!(record.info().license.as_deref(), Some("MIT"));
         assert!(repository.indexed_at.is_some());
         assert!(catalog.job(id).await.unwrap().is_none());
-        let all = catalog.everything().await.unwrap();
+        let all = catalog.all_records().await.unwrap();
         assert_eq!(all, [record]);
     }
 }
@@ -292,13 +295,13 @@ async fn parts_are_rows_that_only_their_nodes_see() {
         let part = |number: u32| (number, others[number as usize - 1], 10 + number);
         let revisions = BTreeMap::from([("main".to_owned(), "1".to_owned())]);
         let facts = IndexedFacts { revisions, document_count: 7 };
-        let parts = |of, new: &[(u32, RepositoryId, u32)], done: &[RepositoryId]| Parts {
+        let parts = |of, new: &[(u32, RepositoryId, u32)], done: &[RepositoryId]| PartLayout {
             of,
             new: new.to_vec(),
             done: done.iter().copied().collect(),
             kind: JobKind::Sync,
         };
-        let index = async |id: RepositoryId, parts: &Parts| {
+        let index = async |id: RepositoryId, parts: &PartLayout| {
             catalog.set_state(id, State::Cloning).await.unwrap();
             catalog.set_state(id, State::Indexing).await.unwrap();
             catalog.request_job(id, JobKind::Sync).await.unwrap();
@@ -366,7 +369,7 @@ async fn parts_are_rows_that_only_their_nodes_see() {
 }
 
 #[tokio::test]
-async fn a_job_asked_for_while_it_runs_runs_again() {
+async fn a_job_requested_while_running_runs_again() {
     for catalog in Databases::new().await.open().await {
         let id = inserted(&catalog, &new("a/b", "u")).await.repository.id;
         catalog.request_job(id, JobKind::Sync).await.unwrap();
@@ -454,7 +457,7 @@ async fn an_existing_database_is_opened_again() {
         catalog.close().await;
     }
     for catalog in databases.open().await {
-        assert_eq!(catalog.everything().await.unwrap().len(), 1);
+        assert_eq!(catalog.all_records().await.unwrap().len(), 1);
         catalog.jobs().await.unwrap();
     }
 }
@@ -472,7 +475,7 @@ async fn other_databases_are_refused_without_their_password() {
 }
 
 #[tokio::test]
-async fn a_path_with_signs_of_urls_is_a_path() {
+async fn sqlite_paths_may_contain_url_characters() {
     let folder = TempDir::new().unwrap();
     let path = folder.path().join("a b%41?x#y.db");
     Catalog::open(&DatabaseUrl::sqlite(&path), 1, 1).await.unwrap().close().await;
@@ -500,7 +503,7 @@ async fn through_proxy(url: &DatabaseUrl) -> (DatabaseUrl, tokio::task::JoinHand
 }
 
 #[tokio::test]
-async fn a_database_that_went_away_is_told_from_one_that_refuses() {
+async fn unavailability_is_distinguished_from_other_errors() {
     let (url, proxy) = through_proxy(&postgres().await).await;
     let catalog = Catalog::open(&url, 2, 5).await.unwrap();
     let id = inserted(&catalog, &new("a/b", "u")).await.repository.id;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use aeterna_repo::cold_storage::{
     ClusterClaim, ColdAction, ColdError, ColdLimits, ColdOutcome, ColdProgress, ColdStorage,
-    ColdStorageConfig, Collected, Depth, Position, Recovery, ShardFence,
+    ColdStorageConfig, CollectedGarbage, Depth, Position, Recovery, ShardFence,
 };
 use tempfile::TempDir;
 use time::OffsetDateTime;
@@ -87,7 +87,7 @@ async fn a_store_with_conditional_writes_is_accepted_and_stays_as_it_is() {
 
 /// The clock is paused, and advances only while all tasks wait for it.
 #[tokio::test(start_paused = true)]
-async fn uploads_and_restores_take_as_long_as_their_bandwidth_says() {
+async fn transfers_respect_the_bandwidth_limit() {
     let folder_of = TempDir::new().unwrap();
     let config = ColdStorageConfig::Local { folder: folder_of.path().join("cold") };
     let limits = ColdLimits {
@@ -112,7 +112,7 @@ async fn uploads_and_restores_take_as_long_as_their_bandwidth_says() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_many_claims_one_holds() {
+async fn one_of_many_concurrent_claims_wins() {
     for (_place, storage) in providers() {
         let claims: Vec<_> = (0..16)
             .map(|founder| ClusterClaim {
@@ -140,7 +140,7 @@ async fn of_many_claims_one_holds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_many_recoveries_one_holds_and_the_highest_epochs_are_known() {
+async fn one_of_many_recoveries_wins_and_the_highest_epochs_are_known() {
     for (_place, storage) in providers() {
         assert_eq!(storage.newest_recovery().await.unwrap(), None);
         assert!(storage.highest_epochs().await.unwrap().is_empty());
@@ -174,7 +174,7 @@ async fn of_many_recoveries_one_holds_and_the_highest_epochs_are_known() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_uploaded_is_restored_and_only_changes_are_sent() {
+async fn uploads_are_incremental_and_can_be_restored() {
     for (_place, storage) in providers() {
         // The last part is shorter than the others.
         let large: Vec<u8> = (0..(2 * PART + 17) as u32).map(|n| (n % 251) as u8).collect();
@@ -202,7 +202,7 @@ async fn what_was_uploaded_is_restored_and_only_changes_are_sent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_former_owner_writes_nothing_that_counts() {
+async fn writes_of_a_former_owner_have_no_effect() {
     for (_place, storage) in providers() {
         let mut old = storage.fence(0, 1).await.unwrap();
         let first = folder(&[("manifest", b"one")]);
@@ -295,7 +295,7 @@ async fn damage_is_seen_and_older_manifests_are_read() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_what_nothing_needs_is_collected() {
+async fn only_unreferenced_objects_are_collected() {
     for (_place, storage) in providers() {
         let mut old = storage.fence(2, 1).await.unwrap();
         let shared = b"in every version".as_slice();
@@ -306,14 +306,14 @@ async fn only_what_nothing_needs_is_collected() {
             storage.upload(&mut old, folder(&files).path(), generation, quiet()).await.unwrap();
         }
         let kept = storage.collect_garbage(&old, Duration::from_secs(3600)).await.unwrap();
-        assert_eq!(kept, Collected::default(), "within the grace period");
+        assert_eq!(kept, CollectedGarbage::default(), "within the grace period");
         let collected = storage.collect_garbage(&old, Duration::ZERO).await.unwrap();
         // These are the fence and two versions, with the manifest of each version and the file that
         // only it has.
         assert_eq!((collected.manifests, collected.files, collected.bytes), (3, 4, 8));
         assert_eq!(restored(&storage, &old).await.len(), 3);
         let again = storage.collect_garbage(&old, Duration::ZERO).await.unwrap();
-        assert_eq!(again, Collected::default());
+        assert_eq!(again, CollectedGarbage::default());
         let mut new = storage.fence(2, 2).await.unwrap();
         let files = folder(&[("manifest", b"new"), ("2.segment", b"new")]);
         storage.upload(&mut new, files.path(), 4, quiet()).await.unwrap();

@@ -3,7 +3,7 @@
 use aeterna_index::RepositoryId;
 use aeterna_repo::State;
 use aeterna_repo::catalog::{
-    Catalog, CatalogError, Fence, FetchedFacts, IndexedFacts, JobKind, NodeFacts, NodeStatus,
+    Catalog, CatalogError, Fence, FetchedFacts, IndexedFacts, JobKind, NodeReport, NodeStatus,
 };
 use aeterna_repo::{DatabaseUrl, EventKind};
 use uuid::Uuid;
@@ -19,7 +19,7 @@ fn is_fenced<T: std::fmt::Debug>(result: Result<T, CatalogError>) -> bool {
 }
 
 #[tokio::test]
-async fn nothing_is_changed_under_an_epoch_that_is_over() {
+async fn changes_under_a_stale_epoch_are_refused() {
     for catalog in Databases::new().await.open().await {
         let old = catalog.under(fence(1));
         assert!(is_fenced(old.insert(&new("x/y", "x")).await), "before the epoch is raised");
@@ -57,7 +57,7 @@ async fn nothing_is_changed_under_an_epoch_that_is_over() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_is_whole_before_the_epoch_is_raised_or_refused_after_it() {
+async fn a_change_commits_before_the_epoch_is_raised_or_is_refused() {
     for catalog in Databases::new().await.open().await {
         catalog.raise_epoch(fence(1)).await.unwrap();
         let old = catalog.under(fence(1));
@@ -116,14 +116,14 @@ async fn many_nodes_may_open_a_new_catalog_at_the_same_time() {
 }
 
 #[tokio::test]
-async fn the_table_of_nodes_says_what_they_last_said_of_themselves() {
+async fn the_table_of_nodes_has_their_last_reports() {
     for catalog in Databases::new().await.open().await {
-        let node = |name: &str, generation, status| NodeFacts {
+        let node = |name: &str, generation, status| NodeReport {
             name: name.to_owned(),
             generation,
             status,
             shards_serving: 7,
-            ..NodeFacts::default()
+            ..NodeReport::default()
         };
         let rows = async || {
             let rows = catalog.nodes().await.unwrap();

@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use aeterna_repo::GitConfig;
 use aeterna_repo::git::{GitError, Mirror, RefSnapshot};
 
-use crate::support::{Origin, Place, git, paths, test_git};
+use crate::support::{MirrorFolder, Origin, git, paths, test_git};
 
 fn names(refs: &RefSnapshot, globs: &[&str]) -> Vec<String> {
     let globs: Vec<String> = globs.iter().map(|glob| (*glob).to_owned()).collect();
@@ -15,9 +15,9 @@ fn names(refs: &RefSnapshot, globs: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn a_fetch_brings_what_is_new() {
+fn a_fetch_adds_new_commits() {
     let origin = Origin::with_file("a.txt", "one");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let first = place.fetch(&origin.url(), &[]).unwrap();
     assert_eq!(paths(&first, "HEAD"), ["a.txt"]);
     assert_eq!(first.refs.default_branch().as_deref(), Some("main"));
@@ -31,7 +31,7 @@ fn a_fetch_brings_what_is_new() {
 fn the_mirror_does_not_need_its_source() {
     let origin = Origin::with_file("a.txt", "one");
     origin.pack();
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     drop(origin);
     assert_eq!(paths(&fetched, "HEAD"), ["a.txt"]);
@@ -47,7 +47,7 @@ fn globs_select_branches_and_tags() {
     }
     origin.git(&["tag", "v1"]);
     origin.git(&["tag", "-a", "v2", "-m", "annotated"]);
-    let refs = Place::new().fetch(&origin.url(), &[]).unwrap().refs;
+    let refs = MirrorFolder::new().fetch(&origin.url(), &[]).unwrap().refs;
     assert_eq!(names(&refs, &[]), ["main"]);
     assert_eq!(names(&refs, &["HEAD", "release/*"]), ["main", "release/1", "release/2"]);
     assert_eq!(names(&refs, &["*", "!wip/*"]), ["main", "release/1", "release/2", "v1"]);
@@ -64,15 +64,15 @@ fn a_tag_leads_to_its_commit() {
     origin.git(&["tag", "-a", "outer", "inner", "-m", "a tag of a tag"]);
     origin.write("b", b"later");
     origin.commit("second");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &["tags/outer"]).unwrap();
     assert_eq!(paths(&fetched, "tags/outer"), ["a"]);
 }
 
 #[test]
-fn the_default_branch_is_what_head_says() {
+fn the_default_branch_follows_head() {
     let origin = Origin::with_file("a", "x");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     place.fetch(&origin.url(), &[]).unwrap();
     origin.git(&["branch", "-m", "main", "trunk"]);
     let renamed = place.fetch(&origin.url(), &[]).unwrap();
@@ -88,7 +88,7 @@ fn the_default_branch_is_what_head_says() {
 #[test]
 fn an_empty_repository_is_no_error() {
     let origin = Origin::new();
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &["*"]).unwrap();
     assert_eq!(fetched.refs.default_branch(), None);
     assert!(names(&fetched.refs, &["HEAD", "*"]).is_empty());
@@ -102,7 +102,7 @@ fn an_empty_repository_is_no_error() {
 fn history_may_be_rewritten_deleted_and_replaced() {
     let origin = Origin::with_file("old.txt", "old");
     origin.git(&["branch", "gone"]);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     place.fetch(&origin.url(), &["*"]).unwrap();
     origin.git(&["branch", "-D", "gone"]);
     origin.git(&["checkout", "-q", "--orphan", "fresh"]);
@@ -118,7 +118,7 @@ fn history_may_be_rewritten_deleted_and_replaced() {
 #[test]
 fn another_object_format_makes_another_mirror() {
     let origin = Origin::with_file("a", "x");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     place.fetch(&origin.url(), &[]).unwrap();
     fs::remove_dir_all(origin.path().join(".git")).unwrap();
     origin.git(&["init", "-q", "-b", "main", "--object-format=sha256"]);
@@ -142,7 +142,7 @@ fn sha256_repositories_are_read() {
     origin.pack();
     origin.write("dir/b", b"y");
     origin.commit("and packed");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     assert_eq!(paths(&fetched, "HEAD"), ["dir/a", "dir/b"]);
 }
@@ -161,7 +161,7 @@ fn shallow_clones_and_alternates_are_read() {
         "shallow.git",
     ]);
     let shallow = origin.path().join("shallow.git");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(shallow.to_str().unwrap(), &[]).unwrap();
     assert_eq!(paths(&fetched, "HEAD"), ["a", "b"]);
     assert!(
@@ -173,7 +173,7 @@ fn shallow_clones_and_alternates_are_read() {
     origin.git(&["clone", "-q", "--bare", "--shared", ".", "shared.git"]);
     let shared = origin.path().join("shared.git");
     assert!(shared.join("objects/info/alternates").exists());
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(shared.to_str().unwrap(), &[]).unwrap();
     assert_eq!(paths(&fetched, "HEAD"), ["a", "b"]);
     assert!(!fetched.mirror.path().join("objects/info/alternates").exists());
@@ -187,24 +187,24 @@ fn linked_working_trees_are_read() {
     fs::write(linked.join("side.txt"), "x").unwrap();
     git(&linked, &["add", "-A"]);
     git(&linked, &["commit", "-q", "-m", "side"]);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(linked.to_str().unwrap(), &[]).unwrap();
     assert_eq!(fetched.refs.default_branch().as_deref(), Some("side"));
     assert_eq!(paths(&fetched, "HEAD"), ["a", "side.txt"]);
 }
 
 #[test]
-fn a_working_tree_is_told_of() {
+fn a_working_tree_causes_a_notice() {
     let origin = Origin::with_file("a", "x");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     assert!(fetched.notices.iter().any(|notice| notice.contains("only commits")));
 }
 
 #[test]
-fn what_the_source_repacked_is_pruned() {
+fn objects_repacked_by_the_source_are_pruned() {
     let origin = Origin::with_file("a", "x");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     place.fetch(&origin.url(), &[]).unwrap();
     for number in 0..3 {
         origin.write(&format!("file{number}"), b"more");
@@ -227,7 +227,7 @@ fn links_in_a_source_are_not_followed() {
     let name = "aa".repeat(19);
     fs::create_dir_all(objects.join("aa")).unwrap();
     std::os::unix::fs::symlink(&secret, objects.join("aa").join(&name)).unwrap();
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     assert!(!fetched.mirror.path().join("objects/aa").join(&name).exists());
 }
@@ -250,20 +250,20 @@ fn hooks_and_commands_of_a_source_are_not_run() {
     }
     origin.write(".gitattributes", b"* filter=x\n");
     fs::write(origin.path().join(".git/info/attributes"), "* filter=x\n").unwrap();
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &["*"]).unwrap();
     assert_eq!(paths(&fetched, "HEAD"), ["a"]);
     assert!(!mark.exists(), "something of the repository was run");
 }
 
 #[test]
-fn limits_hold() {
+fn fetch_limits_are_enforced() {
     let origin = Origin::new();
     let noise: Vec<u8> =
         (0..200_000u32).flat_map(|n| (n.wrapping_mul(2_654_435_761)).to_le_bytes()).collect();
     origin.write("big", &noise);
     origin.commit("big");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let config = GitConfig { max_repository_bytes: 100_000, ..test_git() };
     let error = place.fetch_with(&origin.url(), &[], &config).unwrap_err();
     assert!(matches!(error, GitError::TooLarge { limit: 100_000, .. }), "{error}");
@@ -271,13 +271,13 @@ fn limits_hold() {
 }
 
 #[test]
-fn folders_that_are_no_repositories_are_told_apart() {
+fn folders_without_a_repository_have_distinct_errors() {
     let folder = tempfile::TempDir::new().unwrap();
-    let error = Place::new().fetch(folder.path().to_str().unwrap(), &[]).unwrap_err();
+    let error = MirrorFolder::new().fetch(folder.path().to_str().unwrap(), &[]).unwrap_err();
     assert_eq!(error.code(), "not-a-git-repository");
     fs::create_dir_all(folder.path().join(".git/objects")).unwrap();
     fs::write(folder.path().join(".git/HEAD"), "nonsense\0").unwrap();
-    let error = Place::new().fetch(folder.path().to_str().unwrap(), &[]).unwrap_err();
+    let error = MirrorFolder::new().fetch(folder.path().to_str().unwrap(), &[]).unwrap_err();
     assert_eq!(error.code(), "not-a-git-repository");
 }
 
@@ -298,7 +298,7 @@ fn files_that_may_not_be_read_are_named() {
     origin.git(&["branch", "side"]);
     origin.git(&["pack-refs", "--all"]);
     origin.pack();
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let allow = |path: &std::path::Path, mode: u32| {
         fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
     };
@@ -318,23 +318,23 @@ fn files_that_may_not_be_read_are_named() {
 }
 
 #[test]
-fn a_reftable_repository_is_called_one() {
+fn the_error_for_a_reftable_repository_names_the_format() {
     let origin = Origin::with_file("a", "x");
     let config = "[core]\nrepositoryformatversion = 1\n[extensions]\nrefStorage = reftable\n";
     fs::write(origin.path().join(".git/config"), config).unwrap();
     // Git leaves this for programs that do not support the format.
     fs::write(origin.path().join(".git/HEAD"), "ref: refs/heads/.invalid\n").unwrap();
-    let error = Place::new().fetch(&origin.url(), &[]).unwrap_err();
+    let error = MirrorFolder::new().fetch(&origin.url(), &[]).unwrap_err();
     assert_eq!(error.code(), "repository-not-readable", "{error}");
     let text = error.to_string();
     assert!(text.contains("reftable") && text.contains("git refs migrate"), "{text}");
 }
 
 #[test]
-fn leftovers_of_a_fetch_that_was_cut_off_do_not_count() {
+fn leftovers_of_an_interrupted_fetch_are_ignored() {
     let origin = Origin::with_file("a", "x");
     origin.pack();
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let temporary = place.folder.path().join("tmp-mirror/objects/pack");
     fs::create_dir_all(&temporary).unwrap();
     fs::write(temporary.join("pack-half.pack"), "PACK").unwrap();

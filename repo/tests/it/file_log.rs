@@ -6,14 +6,14 @@ use std::time::{Duration, Instant};
 use aeterna_repo::git::{Trees, blame, file_log};
 use gix::hash::ObjectId;
 
-use crate::history::{PATHS, Random, State, import, random_history, write_commit};
-use crate::support::{Origin, Place};
+use crate::history::{Files, PATHS, Random, import, random_history, write_commit};
+use crate::support::{MirrorFolder, Origin};
 
 const TEXT: &str = "dir/text";
 
 /// Reads the trees of a fetched repository.
 fn with_trees<T>(origin: &Origin, read: impl FnOnce(&mut Trees<'_, '_>, ObjectId) -> T) -> T {
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &["*"]).unwrap();
     let objects = fetched.mirror.objects(1 << 20).unwrap();
     let mut reader = objects.reader();
@@ -75,7 +75,7 @@ fn random_texts(seed: u64, commits: usize) -> Origin {
                 gone.map(|line| text.remove(&line));
             }
         }
-        let state = State::from([(TEXT, text.iter().map(|line| format!("{line}\n")).collect())]);
+        let state = Files::from([(TEXT, text.iter().map(|line| format!("{line}\n")).collect())]);
         write_commit(&mut stream, "main", number, from, merged, &state);
         versions.push(text);
     }
@@ -104,7 +104,7 @@ fn each_line_is_from_the_commit_that_git_blame_names() {
 #[test]
 fn an_object_is_the_same_when_it_is_read_again() {
     let origin = random_texts(3, 30);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &["*"]).unwrap();
     let objects = fetched.mirror.objects(1 << 20).unwrap();
     let mut reader = objects.reader();
@@ -123,7 +123,7 @@ fn an_object_is_the_same_when_it_is_read_again() {
 }
 
 #[test]
-fn what_is_not_found_in_time_is_left_open() {
+fn results_are_partial_after_the_deadline() {
     let origin = random_texts(1, 5);
     with_trees(&origin, |trees, head| {
         let late = Instant::now();

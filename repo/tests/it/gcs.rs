@@ -14,11 +14,10 @@ use tempfile::TempDir;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use crate::world::quiet;
+use crate::shared::quiet;
 
 const BUCKET: &str = "code";
 
-/// A received request, and the status of its answer.
 #[derive(Clone, Debug)]
 struct Request {
     method: String,
@@ -29,7 +28,7 @@ struct Request {
 }
 
 #[derive(Default)]
-struct State {
+struct Bucket {
     objects: BTreeMap<String, Vec<u8>>,
     requests: Vec<Request>,
     /// Whether every other write succeeds, but is answered as if the server were overloaded.
@@ -43,7 +42,7 @@ struct State {
 
 struct Server {
     address: SocketAddr,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<Bucket>>,
     stopped: Arc<AtomicBool>,
 }
 
@@ -51,7 +50,7 @@ impl Server {
     fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
-        let (state, stopped) = (Arc::<Mutex<State>>::default(), Arc::new(AtomicBool::new(false)));
+        let (state, stopped) = (Arc::<Mutex<Bucket>>::default(), Arc::new(AtomicBool::new(false)));
         let (shared, is_stopped) = (state.clone(), stopped.clone());
         std::thread::spawn(move || {
             for stream in listener.incoming() {
@@ -96,7 +95,7 @@ impl Drop for Server {
     }
 }
 
-fn answer(stream: TcpStream, state: &Mutex<State>) {
+fn answer(stream: TcpStream, state: &Mutex<Bucket>) {
     let mut reader = BufReader::new(stream.try_clone().unwrap());
     let mut writer = stream;
     while let Some((mut request, body)) = read(&mut reader) {
@@ -143,7 +142,7 @@ fn read(reader: &mut impl BufRead) -> Option<(Request, Vec<u8>)> {
 
 type Answer = (u16, Vec<(&'static str, String)>, Vec<u8>);
 
-fn respond(request: &Request, body: Vec<u8>, state: &mut State) -> Answer {
+fn respond(request: &Request, body: Vec<u8>, state: &mut Bucket) -> Answer {
     let headers = || {
         vec![
             ("ETag", "\"1\"".to_owned()),
@@ -201,7 +200,7 @@ fn in_parts(
     request: &Request,
     (key, query): (&str, &str),
     body: Vec<u8>,
-    state: &mut State,
+    state: &mut Bucket,
 ) -> (u16, String) {
     let upload: Option<usize> = parameter(query, "uploadId").map(|number| number.parse().unwrap());
     let Some(upload) = upload else {
@@ -229,7 +228,7 @@ fn in_parts(
     }
 }
 
-fn listing(request: &Request, state: &State) -> Vec<u8> {
+fn listing(request: &Request, state: &Bucket) -> Vec<u8> {
     let parameter = |name: &str| parameter(request.target.trim_start_matches('?'), name);
     let (prefix, after) = (parameter("prefix").unwrap_or(""), parameter("start-after"));
     let mut text = "<ListBucketResult>".to_owned();

@@ -9,10 +9,10 @@ use std::time::Instant;
 
 use aeterna_index::{ContentId, RepositoryId};
 use aeterna_repo::RepoManager;
-use aeterna_repo::git::{File, LastChanges, Trees, Wanted, last_changes};
+use aeterna_repo::git::{File, LastChanges, LastChangesQuery, Trees, last_changes};
 use gix::hash::ObjectId;
 
-use crate::support::{Node, Origin, PATIENCE, Place, add, git, sync};
+use crate::support::{MirrorFolder, Node, Origin, TIMEOUT, add, git, sync};
 
 pub const PATHS: [&str; 7] = ["a", "dir/b", "dir/c", "dir/deep/d", "dir/deep/e", "other/f", "z"];
 /// Time of the first commit, in seconds since 1970.
@@ -31,18 +31,17 @@ impl Random {
     }
 }
 
-/// The files of a branch.
-pub type State = BTreeMap<&'static str, String>;
+pub type Files = BTreeMap<&'static str, String>;
 
 /// Writes a history with branches and merges, in which no content occurs twice.
 pub fn random_history(seed: u64, commits: usize) -> Origin {
     let origin = Origin::new();
     let mut random = Random(seed);
-    let mut branches: Vec<(String, usize, State)> = Vec::new();
+    let mut branches: Vec<(String, usize, Files)> = Vec::new();
     let mut stream = String::new();
     for number in 1..=commits {
         let (from, merged, mut state) = match branches.len() {
-            0 => (None, None, State::new()),
+            0 => (None, None, Files::new()),
             count => {
                 let (_, from, state) = &branches[random.below(count)];
                 let (_, other, theirs) = &branches[random.below(count)];
@@ -73,7 +72,7 @@ pub fn random_history(seed: u64, commits: usize) -> Origin {
 }
 
 /// Takes each path from one of the two sides.
-fn merge(ours: &mut State, theirs: &State, random: &mut Random) {
+fn merge(ours: &mut Files, theirs: &Files, random: &mut Random) {
     for path in PATHS {
         if random.below(2) == 0 {
             match theirs.get(path) {
@@ -90,7 +89,7 @@ pub fn write_commit(
     number: usize,
     from: Option<usize>,
     merged: Option<usize>,
-    state: &State,
+    state: &Files,
 ) {
     let at = FIRST + 60 * number as u64;
     let author = number % 3;
@@ -123,7 +122,13 @@ pub fn import(folder: &Path, stream: &str) {
 }
 
 /// Reads the last changes of a fetched commit's files.
-fn read(place: &Place, url: &str, tip: &str, known: &[&str], limit: u64) -> (LastChanges, usize) {
+fn read(
+    place: &MirrorFolder,
+    url: &str,
+    tip: &str,
+    known: &[&str],
+    limit: u64,
+) -> (LastChanges, usize) {
     let fetched = place.fetch(url, &["*"]).unwrap();
     let objects = fetched.mirror.objects(1 << 20).unwrap();
     let mut reader = objects.reader();
@@ -136,7 +141,7 @@ fn read(place: &Place, url: &str, tip: &str, known: &[&str], limit: u64) -> (Las
         listing.files.into_iter().map(|entry| (entry.path, file(&entry.content))).collect();
     let count = files.len();
     let known: Vec<ObjectId> = known.iter().map(|hex| id(hex)).collect();
-    let wanted = Wanted { tips: &[id(tip)], known: &known, files, limit };
+    let wanted = LastChangesQuery { tips: &[id(tip)], known: &known, files, limit };
     (last_changes(&mut trees, wanted, &|_| {}).unwrap(), count)
 }
 
@@ -145,7 +150,7 @@ fn last_changes_are_those_of_git_log() {
     for seed in 0..24 {
         let origin = random_history(seed, 30);
         let tip = origin.head();
-        let (changes, files) = read(&Place::new(), &origin.url(), &tip, &[], u64::MAX);
+        let (changes, files) = read(&MirrorFolder::new(), &origin.url(), &tip, &[], u64::MAX);
         assert_eq!(changes.found.len(), files, "seed {seed}: {changes:?}");
         for ((path, _), (seconds, author)) in &changes.found {
             let path = std::str::from_utf8(path).unwrap();
@@ -163,7 +168,7 @@ fn known_commits_are_not_read() {
     let old = origin.commit("second");
     origin.write("a", b"2");
     let tip = origin.commit("third");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let (changes, _) = read(&place, &origin.url(), &tip, &[&old], u64::MAX);
     let found: Vec<&[u8]> = changes.found.keys().map(|(path, _)| path.as_slice()).collect();
     assert_eq!(found, [b"a"]);
@@ -177,8 +182,8 @@ fn known_commits_are_not_read() {
 }
 
 #[test]
-fn what_known_commits_come_from_is_not_read_though_it_is_newer() {
-    let (origin, mut stream, mut state) = (Origin::new(), String::new(), State::new());
+fn newer_ancestors_of_known_commits_are_not_read() {
+    let (origin, mut stream, mut state) = (Origin::new(), String::new(), Files::new());
     // Each number is a time, so the last commit is older than the others.
     for (number, from) in [(8, None), (9, Some(8)), (1, Some(9))] {
         state.insert(PATHS[number % PATHS.len()], format!("content {number}\n"));
@@ -187,13 +192,13 @@ fn what_known_commits_come_from_is_not_read_though_it_is_newer() {
     import(origin.path(), &stream);
     let [tip, known, first] = ["old", "old~1", "old~2"].map(|rev| origin.git(&["rev-parse", rev]));
     std::fs::remove_file(origin.loose(&first)).unwrap();
-    let (changes, files) = read(&Place::new(), &origin.url(), &tip, &[&known], u64::MAX);
+    let (changes, files) = read(&MirrorFolder::new(), &origin.url(), &tip, &[&known], u64::MAX);
     assert_eq!((changes.commits, changes.found.len(), changes.missing.len()), (1, 1, files - 1));
     assert!(changes.unreadable.is_empty(), "{changes:?}");
 }
 
 #[test]
-fn a_shallow_clone_tells_of_what_it_has() {
+fn a_shallow_clone_has_last_changes_for_its_commits() {
     let origin = Origin::with_file("old", "1");
     origin.write("new", b"1");
     let tip = origin.commit("second");
@@ -201,12 +206,13 @@ fn a_shallow_clone_tells_of_what_it_has() {
     let shallow = folder.path().join("shallow");
     let source = format!("file://{}", origin.url());
     git(folder.path(), &["clone", "-q", "--depth=1", &source, shallow.to_str().unwrap()]);
-    let (changes, files) = read(&Place::new(), shallow.to_str().unwrap(), &tip, &[], u64::MAX);
+    let (changes, files) =
+        read(&MirrorFolder::new(), shallow.to_str().unwrap(), &tip, &[], u64::MAX);
     assert_eq!((files, changes.found.len(), changes.missing.len()), (2, 0, 2));
 }
 
 #[test]
-fn a_damaged_commit_hides_what_came_before_it() {
+fn a_damaged_commit_hides_its_ancestors() {
     let origin = Origin::with_file("old", "1");
     origin.write("middle", b"1");
     let middle = origin.commit("second");
@@ -215,13 +221,13 @@ fn a_damaged_commit_hides_what_came_before_it() {
     let loose = origin.loose(&middle);
     std::fs::remove_file(&loose).unwrap();
     std::fs::write(&loose, b"this is no object").unwrap();
-    let (changes, _) = read(&Place::new(), &origin.url(), &tip, &[], u64::MAX);
+    let (changes, _) = read(&MirrorFolder::new(), &origin.url(), &tip, &[], u64::MAX);
     // The damaged commit hides all commits before it, and also what `tip` has changed.
     assert_eq!((changes.found.len(), changes.missing.len()), (0, 3));
 }
 
 async fn read_whole(manager: &RepoManager, id: RepositoryId) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while manager.index().shard_of(id).unwrap().history_pending(id) {
         assert!(Instant::now() < deadline, "the last changes are not read");
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;
@@ -258,7 +264,7 @@ fn logged(origin: &Origin, rev: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pushes_are_taken_in_as_they_come() {
+async fn last_changes_are_updated_after_each_push() {
     let origin = random_history(99, 25);
     let branch = origin.git(&["symbolic-ref", "--short", "HEAD"]);
     let node = Node::new();

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_repo::catalog::Used;
+use aeterna_repo::catalog::UsageCounts;
 use aeterna_repo::cold_storage::{ColdStorage, ColdStorageConfig};
 use aeterna_repo::{DEFAULT_TENANT, EventKind, IdleDays, RemoteAccess, RepoManager, State};
 use sqlx::sqlite::SqlitePool;
 use time::OffsetDateTime;
 
-use crate::support::{Node, Origin, PATIENCE, add, wait};
+use crate::support::{Node, Origin, TIMEOUT, add, wait};
 
 const DAY: i64 = 86_400;
 
@@ -29,7 +29,7 @@ async fn open(node: &Node, usual: u32) -> Arc<RepoManager> {
 /// Makes all repositories older by some days, and records that the node ran on each of them.
 async fn age(node: &Node, manager: Arc<RepoManager>, days: i64) {
     for day in 1..=days {
-        let ran = ((String::new(), None), Used::default());
+        let ran = ((String::new(), None), UsageCounts::default());
         manager.catalog().add_usage(today() - day, &[ran]).await.unwrap();
     }
     manager.shutdown().await;
@@ -44,7 +44,7 @@ async fn age(node: &Node, manager: Arc<RepoManager>, days: i64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_nobody_has_used_for_long_is_archived() {
+async fn idle_repositories_are_archived() {
     let node = Node::new();
     let manager = open(&node, 0).await;
     let origins = ["unused", "used", "pinned"].map(|text| Origin::with_file("a", text));
@@ -53,7 +53,7 @@ async fn what_nobody_has_used_for_long_is_archived() {
         ids.push(add(&manager, &origin.url(), &[]).await.id);
     }
     manager.catalog().pin(ids[2], true).await.unwrap();
-    let used = Used { searches: 1, reads: 0 };
+    let used = UsageCounts { searches: 1, reads: 0 };
     let counts = [((DEFAULT_TENANT.to_owned(), Some(ids[1])), used)];
     manager.catalog().add_usage(today() - 10, &counts).await.unwrap();
     age(&node, manager, 29).await;
@@ -83,6 +83,6 @@ async fn what_nobody_has_used_for_long_is_archived() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, gone).await.expect("the mirror goes");
+    tokio::time::timeout(TIMEOUT, gone).await.expect("the mirror goes");
     manager.shutdown().await;
 }

@@ -80,7 +80,7 @@ async fn the_same_url_again_is_the_same_repository() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_taken_name_is_refused_and_a_made_one_changed() {
+async fn a_taken_name_is_refused_and_a_derived_one_gets_a_suffix() {
     let node = Node::new();
     let manager = node.open().await;
     let origins = [Origin::with_file("a", "x"), Origin::with_file("a", "y")];
@@ -113,7 +113,7 @@ async fn a_taken_name_is_refused_and_a_made_one_changed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sync_follows_what_happened_to_the_remote() {
+async fn a_sync_applies_the_remotes_changes() {
     let node = Node::new();
     let manager = node.open().await;
     let origin = Origin::with_file("a", "one");
@@ -252,7 +252,7 @@ async fn many_branches_are_applied_in_batches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_cannot_be_read_is_listed_and_the_rest_indexed() {
+async fn unreadable_files_are_listed_and_the_rest_indexed() {
     let node = Node::new();
     let manager = node.open().await;
     let origin = Origin::with_file("good", "good");
@@ -311,7 +311,7 @@ async fn a_permanent_failure_is_not_tried_again_until_asked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_passing_failure_is_tried_again_and_given_up_in_the_end() {
+async fn a_transient_failure_is_retried_up_to_the_limit() {
     let node = Node::new();
     let manager = node.open().await;
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -372,7 +372,7 @@ async fn with_a_busy_worker(node: &Node) -> (Arc<RepoManager>, Repository) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn places_in_the_queue_are_told_of_hundreds_of_repositories() {
+async fn hundreds_of_repositories_get_queue_positions() {
     let node = Node::new();
     let (manager, _) = with_a_busy_worker(&node).await;
     let mut ids = Vec::new();
@@ -413,7 +413,7 @@ async fn removing_stops_the_work_on_a_repository() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reindexing_keeps_what_is_indexed() {
+async fn reindexing_keeps_the_contents_searchable() {
     let node = Node::new();
     let manager = node.open().await;
     let origin = Origin::with_file("a", "x");
@@ -454,7 +454,7 @@ async fn many_repositories_are_indexed_by_few_workers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn repositories_are_synced_by_themselves_when_that_is_wanted() {
+async fn repositories_are_polled_if_an_interval_is_set() {
     let node = Node::new();
     let mut config = node.config();
     config.sync_interval = Some(Duration::from_millis(50));

@@ -6,7 +6,7 @@ use std::path::Path;
 use aeterna_access::audit::AuditEvent;
 use aeterna_access::{Action, Caller};
 use aeterna_index::RepositoryId;
-use aeterna_repo::catalog::{Catalog, Used};
+use aeterna_repo::catalog::{Catalog, UsageCounts};
 use aeterna_repo::{DatabaseUrl, EventKind};
 use sqlx::migrate::Migrator;
 use sqlx::{Executor, PgConnection};
@@ -76,7 +76,7 @@ async fn nodes_of_the_last_release_go_on_recording_events() {
     assert_eq!(messages(&catalog, id).await, ["3", "2"]);
     // The connection uses the statements that it has prepared before.
     record_as_last_release(&mut last, id, "4").await;
-    catalog.keep_partitions(0).await.unwrap();
+    catalog.maintain_partitions(0).await.unwrap();
     record_as_last_release(&mut last, id, "5").await;
     assert_eq!(messages(&catalog, id).await, ["5", "4"]);
     start_last_release(&mut last).await;
@@ -92,7 +92,7 @@ async fn months_are_made_ahead_and_dropped_once_they_expire() {
     let today = today();
     for (catalog, url) in databases.open().await.into_iter().zip(&databases.urls).skip(1) {
         let id = inserted(&catalog, &new("a/b", "u")).await.repository.id;
-        let used = Used { searches: 1, reads: 0 };
+        let used = UsageCounts { searches: 1, reads: 0 };
         let counts = [(("default".to_owned(), Some(id)), used)];
         // These rows are older than their partitions.
         catalog.add_event(id, EventKind::Notice, "old").await.unwrap();
@@ -102,7 +102,7 @@ async fn months_are_made_ahead_and_dropped_once_they_expire() {
         catalog.add_event(id, EventKind::Notice, "new").await.unwrap();
 
         let before = count(url, "codesearch_events").await;
-        catalog.keep_partitions(0).await.unwrap();
+        catalog.maintain_partitions(0).await.unwrap();
         let made = count(url, "codesearch_events").await;
         assert!(made >= before + 4, "{before} {made}");
         assert_eq!(messages(&catalog, id.0).await, ["new", "old"]);
@@ -114,7 +114,7 @@ async fn months_are_made_ahead_and_dropped_once_they_expire() {
         let left: i64 = sqlx::query_scalar(left).fetch_one(&mut connection).await.unwrap();
         assert_eq!(left, 0);
 
-        catalog.keep_partitions(today).await.unwrap();
+        catalog.maintain_partitions(today).await.unwrap();
         assert_eq!(count(url, "codesearch_events").await, made - 1);
         assert_eq!(messages(&catalog, id.0).await, ["new"]);
     }
@@ -130,7 +130,7 @@ async fn audit_records_expire_by_month_and_the_rest_is_still_verified() {
         };
         let events = [vec![event("a"); 1_000], vec![event("b"); 3]].concat();
         let written = catalog.append_audit(&events).await.unwrap();
-        catalog.keep_partitions(0).await.unwrap();
+        catalog.maintain_partitions(0).await.unwrap();
         assert_eq!(catalog.expire_audit(OffsetDateTime::UNIX_EPOCH).await.unwrap(), 0);
         let age = "UPDATE codesearch_audit SET day = 0 WHERE tenant = 'b' OR sequence <= 990";
         connect(url).await.execute(age).await.unwrap();

@@ -9,7 +9,7 @@ use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection};
 use uuid::Uuid;
 
 use crate::catalog::{Databases, connect, inserted, new, postgres};
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 
 fn name_of(url: &DatabaseUrl) -> String {
     url::Url::parse(url.expose()).unwrap().path().trim_start_matches('/').to_owned()
@@ -122,7 +122,7 @@ async fn a_failed_migration_leaves_no_lock_in_a_pooled_session() {
     .await;
     let error = Catalog::open(&pooled, 1, 5).await.unwrap_err();
     assert!(matches!(error, CatalogError::Migration(_)), "{error}");
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         let locks = "SELECT COUNT(*) FROM pg_locks l JOIN pg_database d ON d.oid = l.database \
              WHERE l.locktype = 'advisory' AND d.datname = current_database()";

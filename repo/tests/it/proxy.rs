@@ -7,9 +7,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
-/// A fault of the proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Spoil {
+pub enum ProxyFault {
     Nothing,
     /// Two of three requests are answered with "slow down".
     Throttle,
@@ -24,18 +23,17 @@ pub enum Spoil {
 }
 
 #[derive(Debug)]
-struct State {
-    spoil: Spoil,
+struct ProxyState {
+    spoil: ProxyFault,
     requests: u64,
     /// Parts of objects that were passed on.
     parts: u64,
     spoiled: u64,
 }
 
-/// A proxy that serves one request for each connection.
 pub struct Proxy {
     pub address: SocketAddr,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<ProxyState>>,
     serving: JoinHandle<()>,
 }
 
@@ -43,7 +41,7 @@ impl Proxy {
     pub async fn start(upstream: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let state = State { spoil: Spoil::Nothing, requests: 0, parts: 0, spoiled: 0 };
+        let state = ProxyState { spoil: ProxyFault::Nothing, requests: 0, parts: 0, spoiled: 0 };
         let state = Arc::new(Mutex::new(state));
         let shared = state.clone();
         let serving = tokio::spawn(async move {
@@ -58,8 +56,8 @@ impl Proxy {
 
     /// Sets the fault. Returns the number of requests since the last change, and how many were
     /// spoiled.
-    pub fn spoil(&self, spoil: Spoil) -> (u64, u64) {
-        let new = State { spoil, requests: 0, parts: 0, spoiled: 0 };
+    pub fn set_fault(&self, spoil: ProxyFault) -> (u64, u64) {
+        let new = ProxyState { spoil, requests: 0, parts: 0, spoiled: 0 };
         let before = std::mem::replace(&mut *self.state.lock().unwrap(), new);
         (before.requests, before.spoiled)
     }
@@ -110,7 +108,7 @@ async fn body(
 async fn serve(
     mut client: TcpStream,
     upstream: SocketAddr,
-    state: &Mutex<State>,
+    state: &Mutex<ProxyState>,
 ) -> std::io::Result<()> {
     let (request, rest) = head(&mut client).await?;
     let sent = body(&mut client, rest, length(&request)).await?;
@@ -118,16 +116,17 @@ async fn serve(
     let (spoil, number, no_more) = {
         let mut state = state.lock().unwrap();
         state.requests += 1;
-        let no_more = matches!(state.spoil, Spoil::Parts(most) if is_part && state.parts >= most);
+        let no_more =
+            matches!(state.spoil, ProxyFault::Parts(most) if is_part && state.parts >= most);
         state.parts += u64::from(is_part && !no_more);
         (state.spoil, state.requests, no_more)
     };
     let spoiled = || state.lock().unwrap().spoiled += 1;
     let refusal = match spoil {
-        Spoil::Throttle if number % 3 != 0 => Some(("503 Slow Down", "SlowDown")),
-        Spoil::Parts(_) if no_more => Some(("503 Slow Down", "SlowDown")),
-        Spoil::Expired => Some(("400 Bad Request", "ExpiredToken")),
-        Spoil::NoBucket => Some(("404 Not Found", "NoSuchBucket")),
+        ProxyFault::Throttle if number % 3 != 0 => Some(("503 Slow Down", "SlowDown")),
+        ProxyFault::Parts(_) if no_more => Some(("503 Slow Down", "SlowDown")),
+        ProxyFault::Expired => Some(("400 Bad Request", "ExpiredToken")),
+        ProxyFault::NoBucket => Some(("404 Not Found", "NoSuchBucket")),
         _ => None,
     };
     if let Some((status, code)) = refusal {
@@ -158,7 +157,7 @@ async fn serve(
         false => body(&mut server, rest, wanted).await?,
     };
     let answer = answer.replacen("\r\n", "\r\nconnection: close\r\n", 1);
-    if spoil == Spoil::CutAnswers && has_body && number % 2 == 0 {
+    if spoil == ProxyFault::CutAnswers && has_body && number % 2 == 0 {
         spoiled();
         bytes.truncate(bytes.len() / 2);
     }

@@ -8,8 +8,8 @@ use aeterna_repo::catalog::Catalog;
 use aeterna_repo::{DatabaseUrl, ListFilter};
 
 use crate::catalog::{inserted, new, postgres};
-use crate::silence::Way;
-use crate::support::PATIENCE;
+use crate::silent_database::DatabaseProxy;
+use crate::support::TIMEOUT;
 
 /// Variable with the URL of a streaming replica of the test server.
 const REPLICA: &str = "AETERNA_TEST_POSTGRES_REPLICA_URL";
@@ -35,16 +35,17 @@ async fn names(catalog: &Catalog) -> Vec<String> {
 }
 
 /// Creates a database, and a catalog that uses it and its replica through proxies.
-async fn open() -> (Way, Way, Catalog) {
+async fn open() -> (DatabaseProxy, DatabaseProxy, Catalog) {
     let database = postgres().await;
-    let ways = (Way::to(&database).await, Way::to(&on_replica(&database)).await);
+    let ways =
+        (DatabaseProxy::to(&database).await, DatabaseProxy::to(&on_replica(&database)).await);
     let url = ways.0.url.clone().with_replicas(vec![ways.1.url.clone()]);
     let catalog = Catalog::open(&url, 4, 5).await.unwrap();
     (ways.0, ways.1, catalog)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lists_have_what_was_just_added_and_outlive_the_database() {
+async fn lists_see_recent_writes_and_survive_a_primary_outage() {
     let (database, _replica, catalog) = open().await;
     let mut added = Vec::new();
     for number in 100..130 {
@@ -54,13 +55,13 @@ async fn lists_have_what_was_just_added_and_outlive_the_database() {
         assert_eq!(names(&catalog).await, added);
     }
     database.silence();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     // The last changes may not have reached the replica yet.
     while names(&catalog).await != added {
         assert!(Instant::now() < deadline);
     }
-    database.mend();
-    let deadline = Instant::now() + PATIENCE;
+    database.resume();
+    let deadline = Instant::now() + TIMEOUT;
     while let Err(error) = catalog.insert(&new("b/c", "b/c")).await {
         assert!(Instant::now() < deadline, "{error}");
     }
@@ -84,10 +85,10 @@ async fn no_read_fails_when_a_replica_goes_silent() {
             })
         })
         .collect();
-    for change in [Way::silence, Way::mend] {
+    for change in [DatabaseProxy::silence, DatabaseProxy::resume] {
         change(&replica);
         let before = reads.load(Ordering::SeqCst);
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while reads.load(Ordering::SeqCst) < before + 50 {
             assert!(Instant::now() < deadline);
             tokio::time::sleep(Duration::from_millis(10)).await;

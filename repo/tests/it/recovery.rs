@@ -4,7 +4,7 @@ use std::fs;
 
 use aeterna_index::{ContentReader, ContentSource, ReadError};
 use aeterna_index::{NoProgress, RepositoryId, RepositoryInfo, RepositoryUpdate, ShardSet};
-use aeterna_repo::catalog::{Catalog, Inserted, JobKind, NewRepository};
+use aeterna_repo::catalog::{Catalog, InsertOutcome, JobKind, NewRepository};
 use aeterna_repo::{DEFAULT_TENANT, DatabaseUrl, EventKind, ManagerConfig, RepoManager, State};
 use uuid::Uuid;
 
@@ -47,7 +47,7 @@ async fn everything_is_there_after_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn work_that_was_cut_off_continues_by_itself() {
+async fn interrupted_work_continues_after_a_restart() {
     let origin = Origin::with_file("a", "x");
     for state in [State::Approved, State::Cloning, State::Indexing] {
         for job in [true, false] {
@@ -63,7 +63,7 @@ async fn work_that_was_cut_off_continues_by_itself() {
                 branches: Vec::new(),
                 state,
             };
-            assert!(matches!(left.insert(&new).await.unwrap(), Inserted::New(_)));
+            assert!(matches!(left.insert(&new).await.unwrap(), InsertOutcome::New(_)));
             if job {
                 left.request_job(new.id, JobKind::Sync).await.unwrap();
             }
@@ -84,7 +84,7 @@ async fn work_that_was_cut_off_continues_by_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removal_that_was_cut_off_continues() {
+async fn an_interrupted_removal_continues() {
     let node = Node::new();
     let origin = Origin::with_file("a", "x");
     let manager = node.open().await;
@@ -145,7 +145,7 @@ async fn a_mirror_that_was_lost_or_damaged_is_fetched_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_catalog_does_not_know_is_cleaned_up() {
+async fn repositories_missing_from_the_catalog_are_cleaned_up() {
     let node = Node::new();
     let config = node.config();
     // A catalog that has none of the index's repositories is a different one, so nothing is

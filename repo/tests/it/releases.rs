@@ -39,7 +39,7 @@ async fn nodes_of_the_release_before_and_after_start_on_the_same_tables() {
              FROM codesearch_migrations LIMIT 1 RETURNING version";
         assert_eq!(run(url, later).await, [99_991_231_000_000]);
         let again = Catalog::open(url, 1, 5).await.unwrap();
-        assert_eq!(again.everything().await.unwrap().len(), 1);
+        assert_eq!(again.all_records().await.unwrap().len(), 1);
     }
 }
 
@@ -60,6 +60,6 @@ async fn tables_whose_migrations_are_recorded_elsewhere_are_taken_as_they_are() 
             "DELETE FROM codesearch_migrations WHERE version <= 20261218000002 RETURNING version";
         assert_eq!(run(url, elsewhere).await.len(), 2);
         let again = Catalog::open(url, 1, 5).await.unwrap();
-        assert_eq!(again.everything().await.unwrap().len(), 1);
+        assert_eq!(again.all_records().await.unwrap().len(), 1);
     }
 }

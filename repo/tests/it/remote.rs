@@ -12,11 +12,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use aeterna_repo::GitConfig;
-use aeterna_repo::git::{FetchContext, GitError, Mirror, MirrorPlace, RemoteUrl};
+use aeterna_repo::git::{FetchContext, GitError, Mirror, MirrorPaths, RemoteUrl};
 
-use crate::support::{Origin, Place, paths, test_git};
+use crate::support::{MirrorFolder, Origin, paths, test_git};
 
-/// A request: method, path with query, headers in lower case, body.
 struct Request {
     method: String,
     target: String,
@@ -146,7 +145,7 @@ fn served(origin: &Origin) -> (Server, String) {
 }
 
 fn code(url: &str) -> (&'static str, String) {
-    let error = Place::new().fetch(url, &[]).unwrap_err();
+    let error = MirrorFolder::new().fetch(url, &[]).unwrap_err();
     (error.code(), error.to_string())
 }
 
@@ -154,7 +153,7 @@ fn code(url: &str) -> (&'static str, String) {
 fn a_repository_is_fetched_over_http_and_fetched_again() {
     let origin = Origin::with_file("a.txt", "one");
     let (_server, url) = served(&origin);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let first = place.fetch(&url, &[]).unwrap();
     assert_eq!(paths(&first, "HEAD"), ["a.txt"]);
     assert_eq!(first.refs.default_branch().as_deref(), Some("main"));
@@ -170,7 +169,7 @@ fn a_repository_is_fetched_over_http_and_fetched_again() {
 }
 
 #[test]
-fn only_what_the_globs_want_is_fetched_over_http() {
+fn only_selected_refs_are_fetched_over_http() {
     let origin = Origin::with_file("a", "x");
     origin.git(&["branch", "release/1"]);
     origin.git(&["checkout", "-q", "-b", "side"]);
@@ -179,7 +178,7 @@ fn only_what_the_globs_want_is_fetched_over_http() {
     origin.git(&["tag", "-a", "v1", "-m", "annotated"]);
     origin.git(&["checkout", "-q", "main"]);
     let (_server, url) = served(&origin);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let first = place.fetch(&url, &["HEAD", "release/*"]).unwrap();
     let names: Vec<String> =
         first.refs.select(&["*".to_owned()]).into_iter().map(|revision| revision.name).collect();
@@ -202,7 +201,7 @@ fn only_what_the_globs_want_is_fetched_over_http() {
 fn history_is_rewritten_and_emptied_over_http() {
     let origin = Origin::with_file("old", "old");
     let (_server, url) = served(&origin);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     place.fetch(&url, &["*"]).unwrap();
     origin.git(&["checkout", "-q", "--orphan", "fresh"]);
     origin.git(&["rm", "-q", "-rf", "."]);
@@ -220,7 +219,7 @@ fn history_is_rewritten_and_emptied_over_http() {
 fn a_missing_default_branch_has_a_successor_over_http() {
     let origin = Origin::with_file("a", "x");
     let (_server, url) = served(&origin);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     place.fetch(&url, &[]).unwrap();
     origin.write("b", b"y");
     origin.commit("second");
@@ -249,7 +248,7 @@ fn a_detached_head_is_fetched_over_http() {
     origin.write("b", b"y");
     origin.commit("detached");
     let (_server, url) = served(&origin);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&url, &[]).unwrap();
     assert_eq!(fetched.refs.default_branch(), None);
     assert_eq!(paths(&fetched, "HEAD"), ["a", "b"]);
@@ -261,13 +260,13 @@ fn an_sha256_repository_is_fetched_over_http() {
     origin.write("a", b"x");
     origin.commit("first");
     let (_server, url) = served(&origin);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&url, &[]).unwrap();
     assert_eq!(paths(&fetched, "HEAD"), ["a"]);
 }
 
 #[test]
-fn failures_of_http_are_told_apart() {
+fn http_failures_are_classified() {
     let unauthorized = Server::answering("401 Unauthorized", "WWW-Authenticate: Basic\r\n", "");
     let (code_of_private, message) = code(&unauthorized.url("private"));
     assert_eq!(code_of_private, "authentication-required");
@@ -297,20 +296,20 @@ fn failures_of_http_are_told_apart() {
 #[test]
 fn nothing_is_left_of_a_fetch_that_failed() {
     let page = Server::answering("200 OK", "", "hello");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     place.fetch(&page.url("page"), &[]).unwrap_err();
     assert!(!place.home().exists());
 }
 
 #[test]
-fn a_remote_that_says_nothing_is_given_up() {
+fn a_silent_remote_times_out() {
     let silent = Server::start(|_, stream| {
         let mut rest = [0; 1];
         let _ = stream.read(&mut rest);
     });
     let config = GitConfig { stall_timeout: Duration::from_millis(300), ..test_git() };
     let started = Instant::now();
-    let error = Place::new().fetch_with(&silent.url("a"), &[], &config).unwrap_err();
+    let error = MirrorFolder::new().fetch_with(&silent.url("a"), &[], &config).unwrap_err();
     assert!(matches!(error.code(), "host-unreachable" | "timed-out"), "{error}");
     assert!(started.elapsed() < Duration::from_secs(10));
 }
@@ -332,7 +331,7 @@ fn a_repository_is_fetched_over_ssh() {
     let log = folder.path().join("log");
     let script = format!("printf '%s\\n' \"$@\" > {}\n{RUN_LAST}", log.display());
     let config = GitConfig { ssh_program: fake_ssh(folder.path(), &script), ..test_git() };
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let url = format!("ssh://git@example.org:2222{}", origin.path().join(".git").display());
     let fetched = place.fetch_with(&url, &[], &config).unwrap();
     assert_eq!(paths(&fetched, "HEAD"), ["it's a file"]);
@@ -348,7 +347,7 @@ fn a_repository_is_fetched_over_ssh() {
 }
 
 #[test]
-fn failures_of_ssh_are_told_apart() {
+fn ssh_failures_are_classified() {
     let folder = tempfile::TempDir::new().unwrap();
     let table = [
         ("git@example.org: Permission denied (publickey).", "authentication-required"),
@@ -361,7 +360,7 @@ fn failures_of_ssh_are_told_apart() {
     for (complaint, expected) in table {
         let program = fake_ssh(folder.path(), &format!("echo \"{complaint}\" >&2; exit 255"));
         let config = GitConfig { ssh_program: program, ..test_git() };
-        let error = Place::new().fetch_with("git@example.org:a", &[], &config).unwrap_err();
+        let error = MirrorFolder::new().fetch_with("git@example.org:a", &[], &config).unwrap_err();
         assert_eq!(error.code(), expected, "{error}");
         let text = error.to_string();
         let says_what_to_do =
@@ -370,12 +369,12 @@ fn failures_of_ssh_are_told_apart() {
         assert!(!text.contains(".;"), "{text}");
     }
     let config = GitConfig { ssh_program: "/nowhere/ssh".into(), ..test_git() };
-    let error = Place::new().fetch_with("git@example.org:a", &[], &config).unwrap_err();
+    let error = MirrorFolder::new().fetch_with("git@example.org:a", &[], &config).unwrap_err();
     assert!(error.to_string().contains("/nowhere/ssh"), "{error}");
 }
 
 #[test]
-fn a_hanging_ssh_is_killed_with_what_it_started() {
+fn a_hanging_ssh_is_killed_with_its_children() {
     let folder = tempfile::TempDir::new().unwrap();
     let pid = folder.path().join("pid");
     let script = format!("sleep 1000 &\necho $! > {}\nwait", pid.display());
@@ -384,7 +383,7 @@ fn a_hanging_ssh_is_killed_with_what_it_started() {
         stall_timeout: Duration::from_millis(500),
         ..test_git()
     };
-    let error = Place::new().fetch_with("git@example.org:a", &[], &config).unwrap_err();
+    let error = MirrorFolder::new().fetch_with("git@example.org:a", &[], &config).unwrap_err();
     assert_eq!(error.code(), "timed-out", "{error}");
     let pid = std::fs::read_to_string(&pid).unwrap();
     let state = std::fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap_or_default();
@@ -397,7 +396,7 @@ fn a_fetch_is_cancelled() {
     let config = GitConfig { ssh_program: fake_ssh(folder.path(), "sleep 1000"), ..test_git() };
     let cancelled = AtomicBool::new(false);
     let url = RemoteUrl::parse("git@example.org:a", &config).unwrap();
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let (home, temporary) = (place.home(), place.folder.path().join("tmp"));
     let context = FetchContext {
         config: &config,
@@ -406,7 +405,7 @@ fn a_fetch_is_cancelled() {
         location: url.to_string(),
         started: Instant::now(),
     };
-    let where_to = MirrorPlace { home: &home, temporary: &temporary };
+    let where_to = MirrorPaths { home: &home, temporary: &temporary };
     let error = aeterna_repo::git::fetch(&url, where_to, &[], false, &context).unwrap_err();
     assert!(matches!(error, GitError::Cancelled), "{error}");
 }

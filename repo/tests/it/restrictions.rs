@@ -4,15 +4,15 @@
 use std::collections::BTreeSet;
 
 use aeterna_index::RepositoryId;
-use aeterna_repo::catalog::{Catalog, Connected, Connection, NewConnection};
+use aeterna_repo::catalog::{Catalog, Connection, ForgeRepository, NewConnection};
 
 use crate::catalog::{Databases, inserted, new};
 use crate::releases::run;
 
 const APP: &str = "https://git.example/acme/app.git";
 
-fn private(readers: &str) -> Connected {
-    Connected {
+fn private(readers: &str) -> ForgeRepository {
+    ForgeRepository {
         forge_id: "7".to_owned(),
         name: "acme/app".to_owned(),
         url: APP.to_owned(),
@@ -28,8 +28,8 @@ fn private(readers: &str) -> Connected {
     }
 }
 
-fn public() -> Connected {
-    Connected { public: true, readers: None, ..private("") }
+fn public() -> ForgeRepository {
+    ForgeRepository { public: true, readers: None, ..private("") }
 }
 
 async fn forge(catalog: &Catalog, owner: &str, by_forge: bool) -> Connection {
@@ -61,7 +61,7 @@ fn names(names: &[&str]) -> Option<BTreeSet<String>> {
 }
 
 #[tokio::test]
-async fn a_restriction_counts_for_every_url_and_connection_until_the_forge_ends_it() {
+async fn a_restriction_applies_to_every_url_and_connection_until_the_forge_ends_it() {
     let databases = Databases::new().await;
     for catalog in databases.open().await {
         let app =
@@ -76,39 +76,39 @@ async fn a_restriction_counts_for_every_url_and_connection_until_the_forge_ends_
         assert_eq!(readers(&catalog, app).await, None);
 
         let acme = forge(&catalog, "acme", true).await;
-        catalog.keep_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
+        catalog.record_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
         for id in [app, over_ssh] {
             assert_eq!(readers(&catalog, id).await, names(&["ann"]));
         }
         assert_eq!(readers(&catalog, other).await, None);
         // The forge redirects the old name to the renamed repository.
-        let renamed = Connected {
+        let renamed = ForgeRepository {
             name: "acme/shop".to_owned(),
             url: "https://git.example/acme/shop.git".to_owned(),
             ..private(r#"["bob"]"#)
         };
-        catalog.keep_connected(acme.id, &[renamed], true).await.unwrap();
+        catalog.record_connected(acme.id, &[renamed], true).await.unwrap();
         assert_eq!(readers(&catalog, app).await, names(&["bob"]));
 
         // A new repository takes the name, and the deletion of the first one is recorded last.
-        let again = Connected { forge_id: "8".to_owned(), ..private(r#"["eve"]"#) };
-        let gone = Connected { wanted: false, ..private("[]") };
+        let again = ForgeRepository { forge_id: "8".to_owned(), ..private(r#"["eve"]"#) };
+        let gone = ForgeRepository { wanted: false, ..private("[]") };
         for told in [again, gone] {
-            catalog.keep_connected(acme.id, &[told], true).await.unwrap();
+            catalog.record_connected(acme.id, &[told], true).await.unwrap();
         }
         assert_eq!(readers(&catalog, app).await, names(&["eve"]));
 
         // Another connection does not read permissions, and the first connection is removed.
         let all = forge(&catalog, "", false).await;
-        let untold = Connected { readers: None, ..private("") };
-        catalog.keep_connected(all.id, &[untold], true).await.unwrap();
+        let untold = ForgeRepository { readers: None, ..private("") };
+        catalog.record_connected(all.id, &[untold], true).await.unwrap();
         let before = catalog.readers_version().await.unwrap();
         catalog.disconnect(acme.id).await.unwrap();
         assert_ne!(catalog.readers_version().await.unwrap(), before);
         assert_eq!(readers(&catalog, app).await, names(&[]));
 
         assert!(catalog.restrictions("default").await.unwrap().covers(&public()));
-        catalog.keep_connected(all.id, &[public()], true).await.unwrap();
+        catalog.record_connected(all.id, &[public()], true).await.unwrap();
         catalog.end_restrictions(&all, &[public()]).await.unwrap();
         for id in [app, over_ssh] {
             assert_eq!(readers(&catalog, id).await, None);
@@ -118,7 +118,7 @@ async fn a_restriction_counts_for_every_url_and_connection_until_the_forge_ends_
 
 /// Compares what each forge reports about a repository at `git.example` with who finds it.
 #[tokio::test]
-async fn a_forge_decides_about_its_own_repositories_alone() {
+async fn a_forge_decides_only_about_its_own_repositories() {
     let databases = Databases::new().await;
     let (own, inside, port, other) = (
         "https://git.example/acme",
@@ -140,24 +140,24 @@ async fn a_forge_decides_about_its_own_repositories_alone() {
             (inside, port, false),
         ] {
             let first = forge_at(&catalog, restricts, true).await;
-            catalog.keep_connected(first.id, &[private(r#"["ann"]"#)], true).await.unwrap();
+            catalog.record_connected(first.id, &[private(r#"["ann"]"#)], true).await.unwrap();
             let second = forge_at(&catalog, says, true).await;
             let context = format!("{restricts} restricts it, {says} says more");
             let id = if first.id == second.id { "7" } else { "8" };
-            let of_second = |one| Connected { forge_id: id.to_owned(), ..one };
+            let of_second = |one| ForgeRepository { forge_id: id.to_owned(), ..one };
             if first.id != second.id {
                 // The copy on the second forge has other readers.
                 let copy = of_second(private(r#"["eve"]"#));
-                catalog.keep_connected(second.id, &[copy], true).await.unwrap();
+                catalog.record_connected(second.id, &[copy], true).await.unwrap();
                 let expected = if says == own { "eve" } else { "ann" };
                 assert_eq!(readers(&catalog, app).await, names(&[expected]), "{context}");
             }
             let restrictions = catalog.restrictions("default").await.unwrap();
-            assert_eq!(restrictions.leave_to(&second, APP), ends, "{context}");
+            assert_eq!(restrictions.is_decided_by(&second, APP), ends, "{context}");
             let shown = [of_second(public())];
-            catalog.keep_connected(second.id, &shown, true).await.unwrap();
+            catalog.record_connected(second.id, &shown, true).await.unwrap();
             if ends && first.id != second.id {
-                catalog.keep_connected(first.id, &[public()], true).await.unwrap();
+                catalog.record_connected(first.id, &[public()], true).await.unwrap();
             }
             catalog.end_restrictions(&second, &shown).await.unwrap();
             let found = readers(&catalog, app).await;
@@ -178,7 +178,7 @@ async fn nodes_of_the_last_release_end_no_restriction() {
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
         let app = inserted(&catalog, &new("a/app", APP)).await.repository.id;
         let acme = forge(&catalog, "acme", true).await;
-        catalog.keep_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
+        catalog.record_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
         // Restores the tables to the state in which the last release leaves them.
         run(url, "UPDATE codesearch_connections SET restricts = FALSE RETURNING readers_version")
             .await;
@@ -202,13 +202,13 @@ async fn nodes_of_the_last_release_end_no_restriction() {
 }
 
 #[tokio::test]
-async fn permissions_that_the_forge_does_not_tell_again_are_outdated() {
+async fn permissions_expire_unless_the_forge_confirms_them() {
     let databases = Databases::new().await;
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
         let app = inserted(&catalog, &new("a/app", APP)).await.repository.id;
         let acme = forge(&catalog, "acme", true).await;
-        catalog.keep_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
-        catalog.set_readers_last(acme.id, 3_600_000).await.unwrap();
+        catalog.record_connected(acme.id, &[private(r#"["ann"]"#)], true).await.unwrap();
+        catalog.set_readers_ttl(acme.id, 3_600_000).await.unwrap();
         let before = catalog.readers_version().await.unwrap();
         assert_eq!(readers(&catalog, app).await, names(&["ann"]));
         run(
@@ -221,7 +221,7 @@ async fn permissions_that_the_forge_does_not_tell_again_are_outdated() {
         assert!(catalog.connections(None).await.unwrap()[0].has_outdated_readers);
         // The forge is being read again.
         let until = time::OffsetDateTime::now_utc();
-        catalog.hold_connection(acme.id, until).await.unwrap();
+        catalog.renew_connection(acme.id, until).await.unwrap();
         assert_eq!(readers(&catalog, app).await, names(&["ann"]));
     }
 }

@@ -14,7 +14,6 @@ fn finds(manager: &RepoManager, word: &str) -> bool {
     !manager.index().search(&request).unwrap().results.is_empty()
 }
 
-/// Syncs a repository, and waits until the sync has failed.
 async fn failed_sync(manager: &RepoManager, repository: &Repository) -> Repository {
     manager.sync(repository.id).await.unwrap();
     wait(manager, repository.id, |one| one.state == State::Error && one.attempts > 0).await
@@ -39,7 +38,7 @@ async fn the_successor_of_a_default_branch_that_is_gone_is_indexed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_indexed_stays_when_nothing_is_selected_any_more() {
+async fn the_index_stays_when_no_branch_is_selected_any_more() {
     let node = Node::new();
     let manager = node.open().await;
     let origin = Origin::with_file("a", "findme");

@@ -12,38 +12,38 @@ use aeterna_repo::{
 };
 use uuid::Uuid;
 
-use crate::support::{Origin, PATIENCE, add, ready, sync, wait};
-use crate::world::{
-    CLUSTER, Owner, SHARDS, World, activate_all, filled, number_of, quiet, search, settled,
+use crate::shared::{
+    CLUSTER, Owner, SHARDS, SharedStorage, activate_all, filled, number_of, quiet, search, settled,
 };
+use crate::support::{Origin, TIMEOUT, add, ready, sync, wait};
 
-async fn catalog(world: &World) -> Catalog {
-    Catalog::open(&world.database(), 2, 100).await.unwrap()
+async fn catalog(shared: &SharedStorage) -> Catalog {
+    Catalog::open(&shared.database(), 2, 100).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shard_whose_owner_died_is_restored_and_the_dead_one_changes_nothing() {
-    let world = World::new();
-    let a = world.open("a").await;
+    let shared = SharedStorage::new();
+    let a = shared.open("a").await;
     assert_eq!(activate_all(&a, 1).await, [ShardSource::Empty; SHARDS as usize]);
     let repositories = filled(&a).await;
     settled(&a).await;
     let before = search(&a, "needle count:all");
     assert_eq!(before.len(), repositories.len());
-    let shared = catalog(&world).await;
+    let database = catalog(&shared).await;
 
     // The former owner is not notified, and continues beside its successor for a while.
-    let b = world.open("b").await;
+    let b = shared.open("b").await;
     assert_eq!(activate_all(&b, 2).await, [ShardSource::ColdStorage; SHARDS as usize]);
     assert_eq!(search(&b, "needle count:all"), before);
     let (origin, id) = &repositories[0];
-    let known = shared.record(*id).await.unwrap();
+    let known = database.record(*id).await.unwrap();
     let refused = a.sync(*id).await.unwrap_err();
     assert!(refused.is_fenced(), "{refused}");
     assert_eq!(refused.code(), "fenced");
     assert!(a.remove(*id).await.unwrap_err().is_fenced());
-    assert_eq!(shared.record(*id).await.unwrap(), known);
-    assert_eq!(shared.job(*id).await.unwrap(), None);
+    assert_eq!(database.record(*id).await.unwrap(), known);
+    assert_eq!(database.job(*id).await.unwrap(), None);
     let shard = number_of(a.index(), *id);
     // The former owner does not run jobs that its successor requests.
     drop(a);
@@ -53,28 +53,28 @@ async fn a_shard_whose_owner_died_is_restored_and_the_dead_one_changes_nothing()
     sync(&b, *id).await;
     settled(&b).await;
     assert_eq!(search(&b, "needle count:all").len(), before.len() + 1);
-    let newest = world.cold.newest(shard).await.unwrap().unwrap();
+    let newest = shared.cold.newest(shard).await.unwrap().unwrap();
     assert_eq!(newest.position.epoch, 2);
     b.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_upload_is_refused_and_the_shard_no_longer_served() {
-    let world = World::new();
-    let Owner { manager: a, repositories, .. } = world.owner("a").await;
+    let shared = SharedStorage::new();
+    let Owner { manager: a, repositories, .. } = shared.owner("a").await;
     let id = repositories[0].1;
     let shard = number_of(a.index(), id);
-    world.cold.fence(shard, 2).await.unwrap();
+    shared.cold.fence(shard, 2).await.unwrap();
     // This changes the index without asking the catalog.
     a.index().shard_of(id).unwrap().remove_repository(id).unwrap();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while a.holds(shard).is_some() {
         assert!(Instant::now() < deadline, "{:?}", a.shard_states());
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     let state = a.shard_states().into_iter().find(|held| held.shard == shard).unwrap();
     assert!(matches!(state.state, ShardState::Failed { ref error } if error.contains("epoch 2")));
-    let newest = world.cold.newest(shard).await.unwrap().unwrap();
+    let newest = shared.cold.newest(shard).await.unwrap().unwrap();
     assert_eq!(newest.position.epoch, 2, "what the former owner uploaded is not there");
     assert_eq!(a.activate_shard(shard, 1, quiet()).await.unwrap_err().code(), "fenced");
     a.shutdown().await;
@@ -82,8 +82,8 @@ async fn a_late_upload_is_refused_and_the_shard_no_longer_served() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shard_that_is_handed_over_takes_its_last_commit_along() {
-    let world = World::new();
-    let (a, b) = (world.open("a").await, world.open("b").await);
+    let shared = SharedStorage::new();
+    let (a, b) = (shared.open("a").await, shared.open("b").await);
     activate_all(&a, 1).await;
     let repositories = filled(&a).await;
     settled(&a).await;
@@ -114,12 +114,12 @@ async fn a_shard_that_is_handed_over_takes_its_last_commit_along() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_comes_back_with_an_old_disk_takes_what_is_newer() {
-    let world = World::new();
-    let Owner { manager: a, repositories, .. } = world.owner("a").await;
+async fn a_node_with_an_old_disk_restores_the_newer_content() {
+    let shared = SharedStorage::new();
+    let Owner { manager: a, repositories, .. } = shared.owner("a").await;
     a.shutdown().await;
     drop(a);
-    let b = world.open("b").await;
+    let b = shared.open("b").await;
     activate_all(&b, 2).await;
     let (origin, id) = &repositories[0];
     origin.write("src/more.rs", b"needle once more");
@@ -130,10 +130,10 @@ async fn a_node_that_comes_back_with_an_old_disk_takes_what_is_newer() {
     let shard = number_of(b.index(), *id);
     b.shutdown().await;
     drop(b);
-    let a = world.open("a").await;
+    let a = shared.open("a").await;
     for number in 0..SHARDS {
         // The other node may also have merged segments of other shards.
-        let is_old = world.cold.newest(number).await.unwrap().unwrap().origin.epoch == 1;
+        let is_old = shared.cold.newest(number).await.unwrap().unwrap().origin.epoch == 1;
         assert!(!(is_old && number == shard));
         let wanted = if is_old { ShardSource::Local } else { ShardSource::ColdStorage };
         let activated = a.activate_shard(number, 3, quiet()).await.unwrap();
@@ -144,15 +144,15 @@ async fn a_node_that_comes_back_with_an_old_disk_takes_what_is_newer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_not_uploaded_is_indexed_again() {
-    let world = World::new();
-    let Owner { manager: a, repositories, found: before } = world.owner("a").await;
+async fn commits_that_were_not_uploaded_are_indexed_again() {
+    let shared = SharedStorage::new();
+    let Owner { manager: a, repositories, found: before } = shared.owner("a").await;
     a.shutdown().await;
     drop(a);
-    let shard = { world.open("x").await.index().number_of(repositories[0].1) };
-    let files = world.cold_folder().join(format!("shards/{shard:04}"));
+    let shard = { shared.open("x").await.index().number_of(repositories[0].1) };
+    let files = shared.cold_folder().join(format!("shards/{shard:04}"));
     std::fs::remove_dir_all(files).unwrap();
-    let b = world.open("b").await;
+    let b = shared.open("b").await;
     for number in 0..SHARDS {
         let activated = b.activate_shard(number, 2, quiet()).await.unwrap();
         let wanted = if number == shard { ShardSource::Empty } else { ShardSource::ColdStorage };
@@ -179,20 +179,20 @@ async fn what_was_not_uploaded_is_indexed_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_older_than_it_was_is_named_until_it_is_indexed_again() {
-    let world = World::new();
-    let Owner { manager: a, repositories, .. } = world.owner("a").await;
+async fn outdated_repositories_are_reported_until_indexed_again() {
+    let shared = SharedStorage::new();
+    let Owner { manager: a, repositories, .. } = shared.owner("a").await;
     let (origin, id) = &repositories[0];
     let name = a.get(DEFAULT_TENANT, *id).await.unwrap().name;
     let shard = number_of(a.index(), *id);
     a.shutdown().await;
     drop(a);
     // Neither the index nor the mirror is in cold storage, and the remote is gone.
-    std::fs::remove_dir_all(world.cold_folder().join(format!("shards/{shard:04}"))).unwrap();
-    std::fs::remove_dir_all(world.cold_folder().join("mirrors")).unwrap();
+    std::fs::remove_dir_all(shared.cold_folder().join(format!("shards/{shard:04}"))).unwrap();
+    std::fs::remove_dir_all(shared.cold_folder().join("mirrors")).unwrap();
     let (git, gone) = (origin.path().join(".git"), origin.path().join("gone"));
     std::fs::rename(&git, &gone).unwrap();
-    let b = world.open("b").await;
+    let b = shared.open("b").await;
     activate_all(&b, 2).await;
     assert!(b.outdated(&[shard]).contains(&name), "{:?}", b.outdated(&[shard]));
     let others: Vec<u32> = (0..SHARDS).filter(|other| *other != shard).collect();
@@ -200,7 +200,7 @@ async fn what_is_older_than_it_was_is_named_until_it_is_indexed_again() {
     std::fs::rename(&gone, &git).unwrap();
     b.sync(*id).await.unwrap();
     wait(&b, *id, |repository| repository.state == State::Ready).await;
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while b.outdated(&[shard]).contains(&name) {
         assert!(Instant::now() < deadline, "{:?}", b.outdated(&[shard]));
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -209,31 +209,31 @@ async fn what_is_older_than_it_was_is_named_until_it_is_indexed_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_files_are_told_and_their_repositories_indexed_again() {
-    let world = World::new();
-    let Owner { manager: a, repositories, .. } = world.owner("a").await;
+async fn lost_files_are_reported_and_their_repositories_indexed_again() {
+    let shared = SharedStorage::new();
+    let Owner { manager: a, repositories, .. } = shared.owner("a").await;
     let count = search(&a, "needle count:all").len();
     let id = repositories[0].1;
     let shard = number_of(a.index(), id);
     a.shutdown().await;
     drop(a);
-    let manifest = world.cold.newest(shard).await.unwrap().unwrap();
+    let manifest = shared.cold.newest(shard).await.unwrap().unwrap();
     let segments: Vec<_> = manifest
         .files()
         .filter(|(name, _)| name.ends_with(".segment"))
-        .map(|(_, file)| world.cold_folder().join(&file.key))
+        .map(|(_, file)| shared.cold_folder().join(&file.key))
         .collect();
     std::fs::remove_file(&segments[0]).unwrap();
     if let Some(other) = segments.get(1) {
         std::fs::write(other, b"damaged").unwrap();
     }
-    let b = world.open("b").await;
+    let b = shared.open("b").await;
     let mut lost = Vec::new();
     for number in 0..SHARDS {
         lost.extend(b.activate_shard(number, 2, quiet()).await.unwrap().lost);
     }
     assert_eq!(lost.len(), segments.len().min(2), "{lost:?}");
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while search(&b, "needle count:all").len() < count {
         assert!(Instant::now() < deadline);
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -241,26 +241,26 @@ async fn lost_files_are_told_and_their_repositories_indexed_again() {
     settled(&b).await;
     b.shutdown().await;
     // The next owner finds everything.
-    let c = world.open("c").await;
+    let c = shared.open("c").await;
     assert_eq!(activate_all(&c, 3).await, [ShardSource::ColdStorage; SHARDS as usize]);
     assert_eq!(search(&c, "needle count:all").len(), count);
     c.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn other_clusters_and_counts_are_refused() {
-    let world = World::new();
-    world.open("a").await.shutdown().await;
+async fn another_cluster_id_or_shard_count_is_refused() {
+    let shared = SharedStorage::new();
+    shared.open("a").await.shutdown().await;
     for (cluster, shards) in [(Uuid::from_u128(8), SHARDS), (CLUSTER, SHARDS + 1)] {
-        let mut config = world.config(&format!("with {shards}"));
-        config.cluster = Some(ClusterShards::new(cluster, shards, world.cold.clone()));
+        let mut config = shared.config(&format!("with {shards}"));
+        config.cluster = Some(ClusterShards::new(cluster, shards, shared.cold.clone()));
         let refused = RepoManager::open(config).await.unwrap_err().to_string();
         assert!(refused.contains("belongs to the cluster"), "{refused}");
     }
-    let mut config = world.config("a");
-    config.cluster = Some(ClusterShards::new(CLUSTER, SHARDS + 1, world.cold.clone()));
+    let mut config = shared.config("a");
+    config.cluster = Some(ClusterShards::new(CLUSTER, SHARDS + 1, shared.cold.clone()));
     assert!(RepoManager::open(config).await.is_err(), "the folder has another number");
-    let mut config = world.config("c");
+    let mut config = shared.config("c");
     config.cluster = None;
     let single = RepoManager::open(config).await.unwrap();
     assert_eq!(single.release_shard(0, true).await.unwrap_err().code(), "no-cluster");
@@ -270,8 +270,8 @@ async fn other_clusters_and_counts_are_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn jobs_of_other_nodes_shards_are_left_alone() {
-    let world = World::new();
-    let (a, b) = (world.open("a").await, world.open("b").await);
+    let shared = SharedStorage::new();
+    let (a, b) = (shared.open("a").await, shared.open("b").await);
     activate_all(&a, 1).await;
     let repositories = filled(&a).await;
     let id = repositories[0].1;
@@ -279,12 +279,12 @@ async fn jobs_of_other_nodes_shards_are_left_alone() {
     let other = (0..SHARDS).find(|shard| *shard != number_of(a.index(), id)).unwrap();
     a.release_shard(other, true).await.unwrap();
     b.activate_shard(other, 2, quiet()).await.unwrap();
-    let shared = catalog(&world).await;
-    shared.request_job(id, JobKind::Sync).await.unwrap();
+    let database = catalog(&shared).await;
+    database.request_job(id, JobKind::Sync).await.unwrap();
     let theirs = repositories.iter().find(|(_, id)| number_of(a.index(), *id) == other).unwrap().1;
     // When this sync has ended, `b` has also seen the job of the other shard.
     sync(&b, theirs).await;
-    assert!(!shared.events(id, 100).await.unwrap().is_empty());
+    assert!(!database.events(id, 100).await.unwrap().is_empty());
     assert_eq!(b.get(DEFAULT_TENANT, id).await.unwrap().id, id, "any node can tell of it");
     let request = |url: &str| crate::support::adding(url);
     let origin = Origin::with_file("a", "x");
@@ -303,9 +303,9 @@ async fn jobs_of_other_nodes_shards_are_left_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn older_content_is_taken_where_the_newest_is_of_no_use() {
-    let world = World::new();
-    let a = world.open("a").await;
+async fn older_content_is_restored_if_the_newest_is_unusable() {
+    let shared = SharedStorage::new();
+    let a = shared.open("a").await;
     activate_all(&a, 1).await;
     let origin = Origin::with_file("a", "needle one");
     let id = add(&a, &origin.url(), &[]).await.id;
@@ -317,24 +317,24 @@ async fn older_content_is_taken_where_the_newest_is_of_no_use() {
     let shard = number_of(a.index(), id);
     a.shutdown().await;
     drop(a);
-    let newest = world.cold.newest(shard).await.unwrap().unwrap();
+    let newest = shared.cold.newest(shard).await.unwrap().unwrap();
     let key = &newest.files.as_ref().unwrap()["manifest"].key;
-    std::fs::remove_file(world.cold_folder().join(key)).unwrap();
-    let b = world.open("b").await;
+    std::fs::remove_file(shared.cold_folder().join(key)).unwrap();
+    let b = shared.open("b").await;
     let activated = b.activate_shard(shard, 2, quiet()).await.unwrap();
     assert_eq!((activated.source, activated.lost.len()), (ShardSource::ColdStorage, 1));
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while search(&b, "needle count:all").len() < 2 {
         assert!(Instant::now() < deadline);
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     settled(&b).await;
     // Later uploads have files with the same names as the lost content.
-    let audit = world.cold.verify(shard, Depth::Contents, &|_| {}).await.unwrap();
+    let audit = shared.cold.verify(shard, Depth::Contents, &|_| {}).await.unwrap();
     let lost: Vec<_> = audit.problems.iter().map(|lost| (&lost.key, lost.is_needed)).collect();
     assert_eq!(lost, [(key, false)], "only what was lost is missing, and nothing needs it");
     b.shutdown().await;
-    let c = world.open("c").await;
+    let c = shared.open("c").await;
     assert_eq!(c.activate_shard(shard, 3, quiet()).await.unwrap().source, ShardSource::ColdStorage);
     assert_eq!(search(&c, "needle count:all").len(), 2);
     c.shutdown().await;
@@ -342,15 +342,15 @@ async fn older_content_is_taken_where_the_newest_is_of_no_use() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_emptied_database_does_not_empty_the_index() {
-    let world = World::new();
-    let Owner { manager, repositories, found } = world.owner("a").await;
+    let shared = SharedStorage::new();
+    let Owner { manager, repositories, found } = shared.owner("a").await;
     manager.shutdown().await;
     drop(manager);
-    let database = world.cold_folder().with_file_name("catalog.db");
+    let database = shared.cold_folder().with_file_name("catalog.db");
     let away = database.with_file_name("away");
     fs::rename(&database, &away).unwrap();
 
-    let manager = world.open("a").await;
+    let manager = shared.open("a").await;
     for shard in 0..SHARDS {
         let activated = manager.activate_shard(shard, 2, quiet()).await.unwrap();
         assert!(activated.awaits_catalog);
@@ -362,7 +362,7 @@ async fn an_emptied_database_does_not_empty_the_index() {
     drop(manager);
 
     fs::rename(&away, &database).unwrap();
-    let manager = world.open("a").await;
+    let manager = shared.open("a").await;
     activate_all(&manager, 2).await;
     assert_eq!(search(&manager, "needle count:all"), found);
     sync(&manager, repositories[0].1).await;
@@ -371,11 +371,11 @@ async fn an_emptied_database_does_not_empty_the_index() {
 
 #[tokio::test]
 async fn the_time_of_a_backup_is_that_of_its_object() {
-    let world = World::new();
-    let last = async || world.cold.last_backups().await.unwrap();
+    let shared = SharedStorage::new();
+    let last = async || shared.cold.last_backups().await.unwrap();
     let times = async || last().await.backups.map(|one| (one.kind, one.at));
     assert_eq!(times().await, [("bucket", None), ("database", None)]);
-    let file = world.cold_folder().join("backups/database");
+    let file = shared.cold_folder().join("backups/database");
     fs::create_dir_all(file.parent().unwrap()).unwrap();
     fs::write(&file, "any").unwrap();
     let written = fs::metadata(&file).unwrap().modified().unwrap();

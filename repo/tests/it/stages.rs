@@ -4,7 +4,7 @@ use aeterna_repo::catalog::Catalog;
 use aeterna_repo::{DEFAULT_TENANT, ListFilter, Stage, State};
 
 use crate::catalog::Databases;
-use crate::pages::execute;
+use crate::paging::execute;
 
 /// States that an archived repository can have, by phase of the archive and whether it is cleared.
 const ARCHIVES: [(&str, bool, &[State]); 5] = [
@@ -54,12 +54,12 @@ async fn a_list_of_a_stage_has_the_repositories_that_are_shown_in_it() {
         };
         let all = catalog.list(&filter).await.unwrap();
         let ids: Vec<_> = all.iter().map(|record| record.repository.id).collect();
-        let keepings = catalog.keepings(&ids).await.unwrap();
+        let archive_statuses = catalog.archive_statuses(&ids).await.unwrap();
         let mut listed = 0;
         // Repositories that are being removed are in no list.
         for stage in Stage::ALL.into_iter().filter(|stage| *stage != Stage::Removing) {
             let shown = all.iter().map(|record| &record.repository).filter(|repository| {
-                let keeping = keepings.get(&repository.id).cloned().unwrap_or_default();
+                let keeping = archive_statuses.get(&repository.id).cloned().unwrap_or_default();
                 keeping.stage(repository.state) == stage
             });
             let shown: Vec<_> = shown.map(|repository| &*repository.name).collect();

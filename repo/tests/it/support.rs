@@ -7,17 +7,15 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::{ContentId, RepositoryId};
 use aeterna_repo::cold_storage::ColdStorageConfig;
-use aeterna_repo::git::{FetchContext, Fetched, GitError, MirrorPlace, RemoteUrl, Trees};
+use aeterna_repo::git::{FetchContext, Fetched, GitError, MirrorPaths, RemoteUrl, Trees};
 use aeterna_repo::{
     AddRepository, DEFAULT_TENANT, GitConfig, ManagerConfig, RepoManager, Repository, RetryConfig,
     State,
 };
 use tempfile::TempDir;
 
-/// Longest time that a test waits for anything.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A repository with a working tree.
 pub struct Origin {
     folder: TempDir,
 }
@@ -59,7 +57,6 @@ impl Origin {
         std::fs::write(path, bytes).unwrap();
     }
 
-    /// Commits everything, and returns the commit's id.
     pub fn commit(&self, message: &str) -> String {
         self.git(&["add", "-A"]);
         self.git(&["commit", "-q", "--allow-empty", "-m", message]);
@@ -98,12 +95,11 @@ pub fn git(folder: &Path, arguments: &[&str]) -> String {
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
-/// A folder for one mirror.
-pub struct Place {
+pub struct MirrorFolder {
     pub folder: TempDir,
 }
 
-impl Place {
+impl MirrorFolder {
     pub fn new() -> Self {
         Self { folder: TempDir::new().unwrap() }
     }
@@ -132,7 +128,7 @@ impl Place {
             started: Instant::now(),
         };
         let temporary = self.folder.path().join("tmp-mirror");
-        let place = MirrorPlace { home: &self.home(), temporary: &temporary };
+        let place = MirrorPaths { home: &self.home(), temporary: &temporary };
         aeterna_repo::git::fetch(&url, place, &globs, false, &context)
     }
 }
@@ -205,7 +201,6 @@ pub fn adding(url: &str) -> AddRepository {
     }
 }
 
-/// Adds a repository, and waits until it is indexed.
 pub async fn add(manager: &RepoManager, url: &str, branches: &[&str]) -> Repository {
     let mut adding = adding(url);
     adding.branches = branches.iter().map(|glob| (*glob).to_owned()).collect();
@@ -230,7 +225,6 @@ pub async fn ready(manager: &RepoManager, id: RepositoryId) -> Repository {
     .await
 }
 
-/// Waits until a repository is in the wanted state.
 pub async fn wait(
     manager: &RepoManager,
     id: RepositoryId,
@@ -246,13 +240,13 @@ pub async fn wait(
             receiver.changed().await.expect("the repository is gone");
         }
     };
-    let waited = tokio::time::timeout(PATIENCE, waiting).await;
-    waited.unwrap_or_else(|_| panic!("not as wanted after {PATIENCE:?}"))
+    let waited = tokio::time::timeout(TIMEOUT, waiting).await;
+    waited.unwrap_or_else(|_| panic!("not as wanted after {TIMEOUT:?}"))
 }
 
 /// Waits until the files and index of a removed repository are deleted.
 pub async fn gone(manager: &RepoManager, id: RepositoryId, node: &Node) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let folder = node.config().base_path.join(id.to_string());
     while folder.exists() || manager.index().shard_of(id).unwrap().revisions(id).is_some() {
         assert!(Instant::now() < deadline, "{id} is still there");

@@ -7,7 +7,7 @@ use aeterna_index::{ContentId, ContentSource, FileEntry, FileKind, ReadError};
 use aeterna_repo::git::{Difference, Fetched, MirrorSource, Trees};
 use gix::hash::ObjectId;
 
-use crate::support::{Origin, Place, git};
+use crate::support::{MirrorFolder, Origin, git};
 
 fn list(fetched: &Fetched, commit: &str) -> Vec<FileEntry> {
     let objects = fetched.mirror.objects(1 << 20).unwrap();
@@ -56,7 +56,7 @@ fn strange_names_and_kinds_are_listed() {
     let head = origin.head();
     origin.git(&["update-index", "--add", "--cacheinfo", &format!("160000,{head},sub/module")]);
     origin.git(&["commit", "-q", "-m", "a submodule"]);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     let files = by_path(list(&fetched, &origin.head()));
     let kinds: Vec<(&[u8], FileKind)> =
@@ -91,7 +91,7 @@ fn contents_are_the_same_packed_deltified_and_loose() {
     }
     origin.git(&["repack", "-q", "-a", "-d", "-f", "--depth=30", "--window=30"]);
     let last = versions.pop().unwrap();
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     for (commit, expected) in versions.iter().chain([&last]) {
         let files = by_path(list(&fetched, commit));
@@ -115,7 +115,7 @@ fn contents_are_the_same_packed_deltified_and_loose() {
 }
 
 #[test]
-fn differences_lead_from_one_listing_to_the_other() {
+fn a_diff_turns_one_listing_into_the_other() {
     let origin = Origin::new();
     for name in ["a", "b", "dir/x", "dir/y", "dir/sub/z", "becomes-folder", "becomes-file/in"] {
         origin.write(name, name.as_bytes());
@@ -130,7 +130,7 @@ fn differences_lead_from_one_listing_to_the_other() {
     let new = origin.commit("new");
     origin.git(&["update-index", "--chmod=+x", "a"]);
     origin.git(&["commit", "-q", "-m", "executable"]);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     let difference = diff(&fetched, &old, &new).unwrap();
     let mut files = by_path(list(&fetched, &old));
@@ -148,7 +148,7 @@ fn differences_lead_from_one_listing_to_the_other() {
 }
 
 #[test]
-fn a_difference_costs_what_changed() {
+fn a_diff_reads_only_changed_trees() {
     let origin = Origin::new();
     for number in 0..300 {
         origin.write(&format!("folder{}/file{number}", number % 10), b"same");
@@ -156,7 +156,7 @@ fn a_difference_costs_what_changed() {
     let old = origin.commit("many");
     origin.write("folder3/one", b"one");
     let new = origin.commit("one");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     let difference = diff(&fetched, &old, &new).unwrap();
     assert!(difference.removed.is_empty());
@@ -171,7 +171,7 @@ fn other_attributes_or_a_lost_base_need_a_whole_listing() {
     let second = origin.commit("attributes");
     origin.write("dir/b", b"y");
     let third = origin.commit("more");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     assert!(diff(&fetched, &first, &second).is_none());
     assert!(diff(&fetched, &second, &third).is_some());
@@ -179,7 +179,7 @@ fn other_attributes_or_a_lost_base_need_a_whole_listing() {
 }
 
 #[test]
-fn what_is_missing_or_damaged_is_left_out_alone() {
+fn only_missing_or_damaged_objects_are_left_out() {
     let origin = Origin::new();
     origin.write("good", b"good");
     origin.write("lost", b"lost");
@@ -194,7 +194,7 @@ fn what_is_missing_or_damaged_is_left_out_alone() {
     fs::remove_file(&broken).unwrap();
     fs::write(&broken, &bytes[..bytes.len() / 2]).unwrap();
     let gone = object("gone");
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     let files = by_path(list(&fetched, &commit));
     assert_eq!(files.len(), 4, "{files:?}");
@@ -207,7 +207,7 @@ fn what_is_missing_or_damaged_is_left_out_alone() {
 }
 
 #[test]
-fn a_damaged_pack_loses_its_damaged_objects_alone() {
+fn a_damaged_pack_loses_only_its_damaged_objects() {
     let origin = Origin::new();
     for number in 0..50 {
         origin.write(
@@ -217,7 +217,7 @@ fn a_damaged_pack_loses_its_damaged_objects_alone() {
     }
     let commit = origin.commit("files");
     origin.pack();
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     let files = by_path(list(&fetched, &commit));
     let objects = fetched.mirror.objects(1).unwrap();
@@ -249,10 +249,10 @@ fn a_damaged_pack_loses_its_damaged_objects_alone() {
 }
 
 #[test]
-fn a_pack_that_is_cut_off_is_told_of_and_the_rest_read() {
+fn a_truncated_pack_is_reported_and_the_rest_read() {
     let origin = Origin::with_file("a", "x");
     origin.pack();
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     let packs = fetched.mirror.path().join("objects/pack");
     fs::write(packs.join("pack-1111.pack"), "PACK").unwrap();
@@ -284,7 +284,7 @@ fn a_hundred_thousand_files_in_a_folder_are_listed() {
     let tree = String::from_utf8(tree.stdout).unwrap();
     let commit = git(origin.path(), &["commit-tree", tree.trim(), "-m", "many"]);
     origin.git(&["update-ref", "refs/heads/main", &commit]);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     let files = list(&fetched, &commit);
     assert_eq!(files.len(), 100_000);
@@ -308,7 +308,7 @@ fn names_that_no_path_can_have_are_left_out() {
     let tree = origin.git(&["hash-object", "-w", "-t", "tree", "--literally", "tree"]);
     let commit = origin.git(&["commit-tree", &tree, "-m", "hostile"]);
     origin.git(&["update-ref", "refs/heads/main", &commit]);
-    let place = Place::new();
+    let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &[]).unwrap();
     let files = list(&fetched, &commit);
     assert_eq!(files.len(), 1);

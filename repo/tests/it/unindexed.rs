@@ -27,7 +27,7 @@ fn missed(manager: &RepoManager, query: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_names_what_could_not_be_indexed() {
+async fn an_answer_names_repositories_that_failed_to_index() {
     let node = Node::new();
     let manager = node.open().await;
     let (good, bad) = (Origin::with_file("a", "findme"), Origin::with_file("a", "findme"));

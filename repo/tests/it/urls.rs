@@ -114,7 +114,7 @@ fn urls_have_one_form_and_a_key() {
 
 /// Each line was checked with `git ls-remote` and a program in place of ssh.
 #[test]
-fn ssh_gets_what_git_gives_it() {
+fn ssh_addresses_are_parsed_as_in_git() {
     let table = [
         ("ssh://U@Host/a%20b", Some("U"), "Host", None, "/a b"),
         ("ssh://h/a#b?c", None, "h", None, "/a#b?c"),
@@ -157,7 +157,7 @@ fn ssh_gets_what_git_gives_it() {
 }
 
 #[test]
-fn urls_that_earlier_versions_stored_mean_what_they_meant() {
+fn urls_stored_by_earlier_versions_keep_their_meaning() {
     let azure = "git@ssh.dev.azure.com:v3/org/My%20Project/repo";
     let stored = "ssh://git@ssh.dev.azure.com/~/v3/org/My%20Project/repo";
     let parse = |url| RemoteUrl::parse(url, &GitConfig::default()).unwrap();
@@ -260,7 +260,7 @@ fn local_repositories_can_be_forbidden() {
 }
 
 #[test]
-fn http_can_be_allowed_on_loopback_alone() {
+fn http_can_be_allowed_on_loopback_only() {
     let config = GitConfig { allow_loopback_http: true, ..GitConfig::default() };
     for url in ["http://127.0.0.1:8080/a", "http://localhost/a", "http://[::1]/a"] {
         assert!(RemoteUrl::parse(url, &config).is_ok(), "{url}");

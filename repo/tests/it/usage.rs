@@ -1,14 +1,14 @@
 //! Tests of usage counts, and of what a caller may see of them.
 
 use aeterna_access::Caller;
-use aeterna_repo::catalog::Used;
+use aeterna_repo::catalog::UsageCounts;
 use aeterna_repo::{DEFAULT_TENANT, Repository};
 use time::OffsetDateTime;
 
 use crate::support::{Node, Origin, add};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_use_of_hidden_repositories_is_not_told() {
+async fn usage_of_hidden_repositories_is_not_shown() {
     let node = Node::new();
     let manager = node.open().await;
     let origins = ["open", "secret", "removed"].map(|text| Origin::with_file("a", text));
@@ -17,7 +17,8 @@ async fn the_use_of_hidden_repositories_is_not_told() {
         ids.push(add(&manager, &origin.url(), &[]).await.id);
     }
     let today = OffsetDateTime::now_utc().unix_timestamp() / 86_400;
-    let of = |id, searches, reads| ((DEFAULT_TENANT.to_owned(), id), Used { searches, reads });
+    let of =
+        |id, searches, reads| ((DEFAULT_TENANT.to_owned(), id), UsageCounts { searches, reads });
     let each = ids.iter().map(|id| of(Some(*id), 1, 2));
     let counts: Vec<_> = each.chain([of(None, 5, 6)]).collect();
     manager.catalog().add_usage(today, &counts).await.unwrap();
@@ -27,18 +28,19 @@ async fn the_use_of_hidden_repositories_is_not_told() {
     let repositories = manager.for_caller(&caller);
     let may_find = |one: &Repository| one.id == ids[0];
     let (days, used) = repositories.usage(None, (2, 10), Some(&may_find)).await.unwrap();
-    let of_days = |days: Vec<(_, Used)>| days.into_iter().map(|(_, used)| used).collect::<Vec<_>>();
-    assert_eq!(of_days(days), [Used { searches: 5, reads: 2 }]);
+    let of_days =
+        |days: Vec<(_, UsageCounts)>| days.into_iter().map(|(_, used)| used).collect::<Vec<_>>();
+    assert_eq!(of_days(days), [UsageCounts { searches: 5, reads: 2 }]);
     assert_eq!(used.iter().map(|one| one.id).collect::<Vec<_>>(), ids[..1]);
 
     let one = async |id: usize| {
         let what = ids[id].to_string();
         repositories.usage(Some(&what), (2, 10), Some(&may_find)).await.map(|(days, _)| days)
     };
-    assert_eq!(of_days(one(0).await.unwrap()), [Used { searches: 1, reads: 2 }]);
+    assert_eq!(of_days(one(0).await.unwrap()), [UsageCounts { searches: 1, reads: 2 }]);
     assert_eq!(one(1).await.unwrap_err().code(), "repository-not-found");
 
     let (days, used) = repositories.usage(None, (2, 10), None).await.unwrap();
-    assert_eq!((of_days(days), used.len()), (vec![Used { searches: 5, reads: 6 }], 3));
+    assert_eq!((of_days(days), used.len()), (vec![UsageCounts { searches: 5, reads: 6 }], 3));
     manager.shutdown().await;
 }

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use aeterna_repo::{DEFAULT_TENANT, DiskProbe, DiskSpace, RepoManager};
 
-use crate::support::{Node, Origin, PATIENCE, add, adding, gone, ready};
-use crate::world::search;
+use crate::shared::search;
+use crate::support::{Node, Origin, TIMEOUT, add, adding, gone, ready};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_nearly_full_disk_stops_fetching_and_indexing_until_there_is_room() {
@@ -26,7 +26,7 @@ async fn a_nearly_full_disk_stops_fetching_and_indexing_until_there_is_room() {
     assert_eq!(manager.health().await.paused, None);
 
     used.store(90, Ordering::Release);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let pause = loop {
         if let Some(pause) = manager.health().await.paused {
             break pause;

@@ -13,7 +13,7 @@ fn the_same_seed_gives_the_same_log() {
 }
 
 #[test]
-fn seeds_that_have_found_something_find_nothing_any_more() {
+fn regression_seeds_pass() {
     for seed in regressions() {
         let report = run(seed).unwrap();
         assert_eq!(report.wrong, None, "seed {seed}");

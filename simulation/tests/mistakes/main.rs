@@ -10,10 +10,9 @@ use aeterna_simulation::mistakes::{Mistake, make};
 use aeterna_simulation::run;
 use clap::ValueEnum;
 
-/// Number of seeds within which each bug must be found.
 const SEEDS: u64 = 400;
 
-/// Returns parts of the problems that a bug causes.
+/// Returns substrings of the failures that a bug causes.
 fn signs(mistake: Mistake) -> &'static [&'static str] {
     match mistake {
         Mistake::NoEpochCheck => {

@@ -212,7 +212,7 @@ const OTHER_TYPES: [(&str, &[&str], &str); 7] = [
 ];
 
 #[tokio::test]
-async fn each_change_is_told_with_its_place() {
+async fn each_change_is_reported_with_its_record() {
     let databases = Databases::new().await;
     for (catalog, url) in databases.open().await.into_iter().zip(&databases.urls) {
         let of_sqlite = url.expose().starts_with("sqlite:");
@@ -281,7 +281,7 @@ async fn expired_records_go_and_the_rest_is_still_verified() {
         let event = AuditEvent { at: now - Duration::days(days), ..event(tenant, "") };
         vec![event; number]
     };
-    // More records than are deleted at a time.
+    // More records than one batch deletes.
     let events = [aged("a", 30, 2_100), aged("a", 5, 2), aged("b", 30, 1)].concat();
     let written = catalog.append_audit(&events).await.unwrap();
     let limit = now - Duration::days(10);

@@ -4,7 +4,7 @@ use aeterna_index::RepositoryId;
 use aeterna_repo::GitConfig;
 use aeterna_repo::catalog::{
     Catalog, CatalogError, Decision, MAX_PENDING_REQUESTS, NewRequest, RepositoryRequest,
-    RequestFilter, RequestState, Requested,
+    RequestFilter, RequestOutcome, RequestState,
 };
 use aeterna_repo::git::RemoteUrl;
 use tokio::task::JoinSet;
@@ -25,7 +25,7 @@ fn new(principal: &str, url: &str) -> NewRequest {
 }
 
 async fn created(catalog: &Catalog, new: &NewRequest) -> RepositoryRequest {
-    let Requested { request, created } = catalog.create_request(new).await.unwrap();
+    let RequestOutcome { request, created } = catalog.create_request(new).await.unwrap();
     assert!(created, "{request:?}");
     request
 }
@@ -113,7 +113,7 @@ async fn the_pending_requests_of_a_principal_are_limited() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_two_deciders_one_wins_and_the_other_is_told() {
+async fn one_of_two_concurrent_decisions_wins_and_the_other_fails() {
     let databases = Databases::new().await;
     for [one, other] in pairs(&databases).await {
         for _ in 0..10 {

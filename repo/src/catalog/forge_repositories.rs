@@ -1,0 +1,519 @@
+//! Repositories of connected forges.
+//!
+//! The node that asks a forge records the answer here. Each node then updates the repositories of
+//! its shards to match.
+
+use std::collections::HashMap;
+
+use aeterna_index::RepositoryId;
+use uuid::Uuid;
+
+use super::descriptions::{list, topics};
+use super::restrictions::{forge_at, place_and_identity, restrict, serves};
+use super::rows::from_row;
+use super::text::shortened;
+use super::{Catalog, CatalogError, in_transaction, on};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForgeRepository {
+    pub forge_id: String,
+    pub name: String,
+    pub url: String,
+    pub public: bool,
+    pub fork: bool,
+    pub archived: bool,
+    /// In lower case and sorted.
+    pub topics: Vec<String>,
+    pub description: String,
+    /// Changes with each push.
+    pub pushed: String,
+    /// Whether the repository exists and passes the connection's filter.
+    pub wanted: bool,
+    /// Sorted JSON list of the login names that may find it; `None` if the forge does not decide
+    /// that.
+    pub readers: Option<String>,
+    /// Like `readers`, for issues, pull requests and the wiki.
+    pub issue_readers: Option<String>,
+}
+
+impl ForgeRepository {
+    /// Returns whether `now` requires no change of the repository here, apart from a sync after a
+    /// push.
+    pub fn is_described_by(&self, now: &Self) -> bool {
+        let Self { pushed, readers, issue_readers, .. } = self.clone();
+        *self == Self { pushed, readers, issue_readers, ..now.clone() }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TrackedRepository {
+    pub connected: ForgeRepository,
+    pub repository: Option<RepositoryId>,
+    pub issues: Option<RepositoryId>,
+    /// Whether `repository` and `issues` have the forge's topics and description; nodes of earlier
+    /// versions do not set them.
+    pub is_described: bool,
+    pub problem: Option<ForgeProblem>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForgeProblem {
+    pub reason: String,
+    /// Time since which the forge reports the repository as missing, in milliseconds since 1970;
+    /// `None` unless its deletion is in doubt.
+    pub missing_since: Option<i64>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PendingRepository {
+    pub connection: Uuid,
+    pub tenant: String,
+    pub filter: String,
+    pub connected: ForgeRepository,
+    pub repository: Option<RepositoryId>,
+    pub issues: Option<RepositoryId>,
+    /// Whether `repository` exists; otherwise it is still to be added under this id.
+    pub is_added: bool,
+    /// Whether `repository` was added only for this forge repository, and is removed with it.
+    pub is_own: bool,
+}
+
+struct ConnectedRow {
+    connection_id: Uuid,
+    tenant: String,
+    filter: String,
+    forge_id: String,
+    name: String,
+    url: String,
+    public: bool,
+    fork: bool,
+    archived: bool,
+    topics: String,
+    description: String,
+    pushed: String,
+    wanted: bool,
+    readers: Option<String>,
+    issue_readers: Option<String>,
+    repository_id: Option<Uuid>,
+    issues_id: Option<Uuid>,
+    is_added: bool,
+    is_own: bool,
+    is_described: bool,
+    problem: Option<String>,
+    missing_since: Option<i64>,
+}
+
+from_row!(ConnectedRow {
+    connection_id,
+    tenant,
+    filter,
+    forge_id,
+    name,
+    url,
+    public,
+    fork,
+    archived,
+    topics,
+    description,
+    pushed,
+    wanted,
+    readers,
+    issue_readers,
+    repository_id,
+    issues_id,
+    is_added,
+    is_own,
+    is_described,
+    problem,
+    missing_since,
+});
+
+impl From<ConnectedRow> for PendingRepository {
+    fn from(row: ConnectedRow) -> Self {
+        Self {
+            connection: row.connection_id,
+            tenant: row.tenant,
+            filter: row.filter,
+            connected: ForgeRepository {
+                forge_id: row.forge_id,
+                name: row.name,
+                url: row.url,
+                public: row.public,
+                fork: row.fork,
+                archived: row.archived,
+                topics: topics(&row.topics),
+                description: row.description,
+                pushed: row.pushed,
+                wanted: row.wanted,
+                readers: row.readers,
+                issue_readers: row.issue_readers,
+            },
+            repository: row.repository_id.map(RepositoryId),
+            issues: row.issues_id.map(RepositoryId),
+            is_added: row.is_added,
+            is_own: row.is_own,
+        }
+    }
+}
+
+macro_rules! connected_columns {
+    () => {
+        "SELECT c.connection_id, o.tenant, o.filter, c.forge_id, c.name, c.url, c.public, c.fork, c.archived, \
+         c.topics, c.description, c.pushed, c.wanted, c.readers, r.readers AS issue_readers, c.repository_id, \
+         i.repository_id AS issues_id, \
+         c.is_added, c.is_own, c.problem, c.missing_since, (c.failure IS NOT NULL \
+           OR (a.id IS NULL OR a.topics = c.topics AND a.description = c.description) \
+           AND (b.id IS NULL OR b.topics = c.topics AND b.description = c.description)) AS is_described \
+         FROM codesearch_connected c JOIN codesearch_connections o ON o.id = c.connection_id \
+         LEFT JOIN codesearch_issues i ON i.connection_id = c.connection_id AND i.forge_id = c.forge_id \
+         LEFT JOIN codesearch_issue_readers r ON r.connection_id = c.connection_id AND r.forge_id = c.forge_id \
+         LEFT JOIN codesearch_repositories a ON a.id = c.repository_id AND c.is_added \
+         LEFT JOIN codesearch_repositories b ON b.id = i.repository_id "
+    };
+}
+
+impl Catalog {
+    pub async fn connected(
+        &self,
+        id: Uuid,
+    ) -> Result<HashMap<String, TrackedRepository>, CatalogError> {
+        let rows: Result<Vec<ConnectedRow>, _> = on!(self, pool => sqlx::query_as(concat!(
+            connected_columns!(), "WHERE c.connection_id = $1"
+        ))
+        .bind(id)
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("listing a forge's repositories"))?;
+        let known = rows.into_iter().map(|row| {
+            let is_described = row.is_described;
+            let missing_since = row.missing_since;
+            let problem = row.problem.clone().map(|reason| ForgeProblem { reason, missing_since });
+            let PendingRepository { connected, repository, issues, .. } = row.into();
+            let id = connected.forge_id.clone();
+            (id, TrackedRepository { connected, repository, issues, is_described, problem })
+        });
+        Ok(known.collect())
+    }
+
+    pub async fn repository_of(
+        &self,
+        connection: Uuid,
+        forge_id: &str,
+    ) -> Result<Option<RepositoryId>, CatalogError> {
+        // PostgreSQL rejects texts with a NUL.
+        if forge_id.contains('\0') {
+            return Ok(None);
+        }
+        let row: Result<Option<(Option<Uuid>,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT repository_id FROM codesearch_connected WHERE connection_id = $1 AND forge_id = $2 \
+             AND wanted AND is_added",
+        )
+        .bind(connection)
+        .bind(forge_id)
+        .fetch_optional(pool)
+        .await);
+        let row = row.map_err(CatalogError::database("reading a forge's repository"))?;
+        Ok(row.and_then(|(id,)| id).map(RepositoryId))
+    }
+
+    /// Records a forge's description of repositories. With `is_changed`, the repositories here are
+    /// updated to match.
+    pub async fn record_connected(
+        &self,
+        id: Uuid,
+        all: &[ForgeRepository],
+        is_changed: bool,
+    ) -> Result<(), CatalogError> {
+        let failed = || CatalogError::database("recording a forge's repositories");
+        let forge: Result<Option<(String,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT url FROM codesearch_connections WHERE id = $1",
+        )
+        .bind(id)
+        .fetch_optional(pool)
+        .await);
+        let forge = forge.map_err(failed())?.map_or(String::new(), |(url,)| forge_at(&url));
+        in_transaction!(self, "recording a forge's repositories", tx => for one in all {
+            sqlx::query(
+                "INSERT INTO codesearch_connected \
+                 (connection_id, forge_id, name, url, public, fork, archived, pushed, wanted, pending, readers, \
+                  topics, description) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13) \
+                 ON CONFLICT (connection_id, forge_id) DO UPDATE SET name = excluded.name, url = excluded.url, \
+                 public = excluded.public, fork = excluded.fork, archived = excluded.archived, \
+                 topics = excluded.topics, description = excluded.description, \
+                 pushed = excluded.pushed, wanted = excluded.wanted, readers = excluded.readers, failure = NULL, \
+                 pending = codesearch_connected.pending OR excluded.pending",
+            )
+            .bind(id)
+            .bind(&one.forge_id)
+            .bind(&one.name)
+            .bind(&one.url)
+            .bind(one.public)
+            .bind(one.fork)
+            .bind(one.archived)
+            .bind(&one.pushed)
+            .bind(one.wanted)
+            .bind(is_changed)
+            .bind(&one.readers)
+            .bind(list(&one.topics))
+            .bind(&one.description)
+            .execute(&mut *tx)
+            .await
+            .map_err(failed())?;
+            // Without a row in this table, issues have the same readers as the code.
+            sqlx::query("DELETE FROM codesearch_issue_readers WHERE connection_id = $1 AND forge_id = $2")
+                .bind(id)
+                .bind(&one.forge_id)
+                .execute(&mut *tx)
+                .await
+                .map_err(failed())?;
+            if one.readers.is_some()
+                && let Some((place, identity)) = place_and_identity(&one.url, &one.name, &one.forge_id)
+            {
+                // An empty list of readers means that the repository was deleted.
+                let is_there = one.wanted || one.readers.as_deref() != Some("[]");
+                restrict!(tx, (id, &forge), &place, &identity, is_there);
+            }
+            if let Some(readers) = &one.issue_readers {
+                sqlx::query(
+                    "INSERT INTO codesearch_issue_readers (connection_id, forge_id, readers) VALUES ($1, $2, $3)",
+                )
+                .bind(id)
+                .bind(&one.forge_id)
+                .bind(readers)
+                .execute(&mut *tx)
+                .await
+                .map_err(failed())?;
+            }
+        });
+        self.readers_changed(id).await
+    }
+
+    /// Reserves the id under which a forge's repository will be added, so that its readers are
+    /// known before it exists. Returns false if an id was reserved before.
+    pub async fn reserve(
+        &self,
+        pending: &PendingRepository,
+        id: RepositoryId,
+    ) -> Result<bool, CatalogError> {
+        let reserved = on!(self, pool => sqlx::query(
+            "UPDATE codesearch_connected SET repository_id = $3 \
+             WHERE connection_id = $1 AND forge_id = $2 AND repository_id IS NULL",
+        )
+        .bind(pending.connection)
+        .bind(&pending.connected.forge_id)
+        .bind(id.0)
+        .execute(pool)
+        .await
+        .map(|done| done.rows_affected()));
+        let reserved = reserved.map_err(CatalogError::database("preparing a repository"))?;
+        if pending.connected.readers.is_some() {
+            self.readers_changed(pending.connection).await?;
+        }
+        Ok(reserved == 1)
+    }
+
+    /// Returns repositories that still have to be updated to match their forge, after the last one
+    /// of the previous page.
+    pub async fn pending_connected(
+        &self,
+        after: Option<&PendingRepository>,
+        limit: u32,
+    ) -> Result<Vec<PendingRepository>, CatalogError> {
+        let (connection, forge_id) =
+            after.map_or((Uuid::nil(), ""), |last| (last.connection, &last.connected.forge_id));
+        let rows: Result<Vec<ConnectedRow>, _> = on!(self, pool => sqlx::query_as(concat!(
+            connected_columns!(),
+            "WHERE c.pending AND (c.connection_id > $1 OR c.connection_id = $1 AND c.forge_id > $2) \
+             ORDER BY c.connection_id, c.forge_id LIMIT $3"
+        ))
+        .bind(connection)
+        .bind(forge_id)
+        .bind(i64::from(limit))
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("listing a forge's changes"))?;
+        Ok(rows.into_iter().map(PendingRepository::from).collect())
+    }
+
+    /// Records that a repository was updated to match `done`, or why it cannot be. It stays pending
+    /// if the forge's description has changed since.
+    pub async fn mark_applied(
+        &self,
+        done: &PendingRepository,
+        repository: Option<(RepositoryId, bool)>,
+        failure: Option<&str>,
+    ) -> Result<(), CatalogError> {
+        let ForgeRepository { forge_id, name, url, public, fork, archived, wanted, .. } =
+            &done.connected;
+        let ForgeRepository { topics, description, .. } = &done.connected;
+        let kept = on!(self, pool => sqlx::query(
+            "UPDATE codesearch_connected SET repository_id = $3, is_added = ($3 IS NOT NULL), is_own = $4, \
+             failure = $5, pending = NOT \
+             (name = $6 AND url = $7 AND public = $8 AND fork = $9 AND archived = $10 AND wanted = $11 \
+              AND topics = $12 AND description = $13) \
+             WHERE connection_id = $1 AND forge_id = $2",
+        )
+        .bind(done.connection)
+        .bind(forge_id)
+        .bind(repository.map(|(id, _)| id.0))
+        .bind(repository.is_some_and(|(_, is_own)| is_own))
+        .bind(failure.map(shortened))
+        .bind(name)
+        .bind(url)
+        .bind(public)
+        .bind(fork)
+        .bind(archived)
+        .bind(wanted)
+        .bind(list(topics))
+        .bind(description)
+        .execute(pool)
+        .await
+        .map(drop));
+        kept.map_err(CatalogError::database("recording a forge's change"))?;
+        // The repository may have a new URL, with other restrictions.
+        self.readers_changed(done.connection).await
+    }
+
+    pub async fn record_problems(
+        &self,
+        connection: Uuid,
+        all: &[(String, Option<ForgeProblem>)],
+    ) -> Result<(), CatalogError> {
+        in_transaction!(self, "recording a forge's errors", tx => for (forge_id, problem) in all {
+            sqlx::query(
+                "UPDATE codesearch_connected SET problem = $3, missing_since = $4 \
+                 WHERE connection_id = $1 AND forge_id = $2",
+            )
+            .bind(connection)
+            .bind(forge_id)
+            .bind(problem.as_ref().map(|problem| shortened(&problem.reason)))
+            .bind(problem.as_ref().and_then(|problem| problem.missing_since))
+            .execute(&mut *tx)
+            .await
+            .map_err(CatalogError::database("recording a forge's errors"))?;
+        });
+        Ok(())
+    }
+
+    /// Returns name and reason of the repositories that cannot be added or have an incomplete
+    /// description.
+    pub async fn problems(
+        &self,
+        connection: Uuid,
+        limit: u32,
+    ) -> Result<Vec<(String, String)>, CatalogError> {
+        let rows: Result<Vec<(String, String)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT name, COALESCE(failure, problem) AS reason FROM codesearch_connected \
+             WHERE connection_id = $1 AND wanted AND (failure IS NOT NULL OR problem IS NOT NULL) \
+             ORDER BY name LIMIT $2",
+        )
+        .bind(connection)
+        .bind(i64::from(limit))
+        .fetch_all(pool)
+        .await);
+        rows.map_err(CatalogError::database("listing a forge's errors"))
+    }
+
+    /// Returns whether a repository was added only for a forge's repository, and is removed with
+    /// it.
+    pub async fn is_of_forge(&self, repository: RepositoryId) -> Result<bool, CatalogError> {
+        let row: Result<(i64,), _> = on!(self, pool => sqlx::query_as(
+            "SELECT COUNT(*) FROM codesearch_connected WHERE repository_id = $1 AND is_own",
+        )
+        .bind(repository.0)
+        .fetch_one(pool)
+        .await);
+        Ok(row.map_err(CatalogError::database("reading a forge's repositories"))?.0 > 0)
+    }
+
+    /// Makes every node reload who may find the repositories of a connection.
+    pub(super) async fn readers_changed(&self, connection: Uuid) -> Result<(), CatalogError> {
+        let changed = on!(self, pool => sqlx::query(
+            "UPDATE codesearch_connections SET readers_version = readers_version + 1 WHERE id = $1",
+        )
+        .bind(connection)
+        .execute(pool)
+        .await
+        .map(drop));
+        changed.map_err(CatalogError::database("recording who may find repositories"))
+    }
+
+    pub async fn issues_of(
+        &self,
+        connection: Uuid,
+        forge_id: &str,
+    ) -> Result<Option<RepositoryId>, CatalogError> {
+        if forge_id.contains('\0') {
+            return Ok(None);
+        }
+        let row: Result<Option<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT repository_id FROM codesearch_issues WHERE connection_id = $1 AND forge_id = $2",
+        )
+        .bind(connection)
+        .bind(forge_id)
+        .fetch_optional(pool)
+        .await);
+        let row = row.map_err(CatalogError::database("reading a forge's repository"))?;
+        Ok(row.map(|(id,)| RepositoryId(id)))
+    }
+
+    pub async fn all_issues_of(&self, connection: Uuid) -> Result<Vec<RepositoryId>, CatalogError> {
+        let rows: Result<Vec<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT repository_id FROM codesearch_issues WHERE connection_id = $1",
+        )
+        .bind(connection)
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("reading the issues of a connection"))?;
+        Ok(rows.into_iter().map(|(id,)| RepositoryId(id)).collect())
+    }
+
+    pub async fn set_issues(
+        &self,
+        of: &PendingRepository,
+        issues: Option<RepositoryId>,
+    ) -> Result<(), CatalogError> {
+        let (connection, forge_id) = (of.connection, &of.connected.forge_id);
+        let set = match issues {
+            Some(id) => on!(self, pool => sqlx::query(
+                "INSERT INTO codesearch_issues (connection_id, forge_id, repository_id) VALUES ($1, $2, $3) \
+                 ON CONFLICT (connection_id, forge_id) DO UPDATE SET repository_id = excluded.repository_id",
+            )
+            .bind(connection)
+            .bind(forge_id)
+            .bind(id.0)
+            .execute(pool)
+            .await
+            .map(drop)),
+            None => on!(self, pool => sqlx::query(
+                "DELETE FROM codesearch_issues WHERE connection_id = $1 AND forge_id = $2",
+            )
+            .bind(connection)
+            .bind(forge_id)
+            .execute(pool)
+            .await
+            .map(drop)),
+        };
+        set.map_err(CatalogError::database("recording a forge's issues"))?;
+        self.readers_changed(of.connection).await
+    }
+
+    /// Returns whether another connection, or another repository of a forge, still needs a
+    /// repository here.
+    pub async fn is_wanted_elsewhere(
+        &self,
+        repository: RepositoryId,
+        by: &PendingRepository,
+    ) -> Result<bool, CatalogError> {
+        let row: Result<(i64,), _> = on!(self, pool => sqlx::query_as(
+            "SELECT COUNT(*) FROM codesearch_connected WHERE repository_id = $1 AND wanted \
+             AND NOT (connection_id = $2 AND forge_id = $3)",
+        )
+        .bind(repository.0)
+        .bind(by.connection)
+        .bind(&by.connected.forge_id)
+        .fetch_one(pool)
+        .await);
+        Ok(row.map_err(CatalogError::database("reading a forge's repositories"))?.0 > 0)
+    }
+}

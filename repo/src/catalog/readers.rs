@@ -1,0 +1,239 @@
+//! Who may find each repository, according to forges and their [restrictions](super::restrictions).
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use aeterna_index::RepositoryId;
+use uuid::Uuid;
+
+use super::accounts::AccountSource;
+
+use super::restrictions::{failed, forge_at, is_outdated, serves};
+use super::{Catalog, CatalogError, now, on};
+use crate::git::{place, without_port};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Readers {
+    /// Whether any forge controls access.
+    pub by_forge: bool,
+    /// Maps each repository of issues to its code repository, whose readers also find the issues.
+    pub issues: HashMap<RepositoryId, RepositoryId>,
+    pub default_branches: HashMap<RepositoryId, String>,
+    /// All repositories, if a forge decides who finds any of them.
+    pub known: HashSet<RepositoryId>,
+    /// Login names of the only people who may find a repository.
+    pub of: HashMap<RepositoryId, Arc<HashSet<String>>>,
+    pub accounts: Vec<AccountSource>,
+}
+
+/// A version that changes whenever [`Readers`] may have changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReadersVersion {
+    /// Number of connections whose lists of readers are outdated.
+    pub outdated: i64,
+    connections: i64,
+    told: i64,
+    restrictions: i64,
+    /// Newest repository. Nodes of the first release add repositories without raising a counter.
+    newest: Uuid,
+}
+
+/// Sets of login names by the JSON lists that they are read from. Most repositories of an
+/// organisation have the same readers, and share one set.
+#[derive(Default)]
+struct ReaderSets(HashMap<String, Arc<HashSet<String>>>);
+
+impl ReaderSets {
+    fn read(&mut self, list: &str) -> Arc<HashSet<String>> {
+        if let Some(known) = self.0.get(list) {
+            return Arc::clone(known);
+        }
+        let names: Arc<HashSet<String>> = Arc::new(serde_json::from_str(list).unwrap_or_default());
+        self.0.insert(list.to_owned(), Arc::clone(&names));
+        names
+    }
+}
+
+/// Adds names to the set of a key, as several connections may report the same repository.
+fn add<K: std::hash::Hash + Eq>(
+    all: &mut HashMap<K, Arc<HashSet<String>>>,
+    key: K,
+    names: &Arc<HashSet<String>>,
+) {
+    let known = all.entry(key).or_insert_with(|| Arc::clone(names));
+    if known != names {
+        Arc::make_mut(known).extend(names.iter().cloned());
+    }
+}
+
+#[derive(Default)]
+struct RestrictedPlaces {
+    exact: HashMap<String, String>,
+    /// Keyed without the port, as a forge may have several.
+    of_host: HashMap<String, String>,
+}
+
+impl RestrictedPlaces {
+    fn new(marks: impl Iterator<Item = (String, String)>) -> Self {
+        let mut places = Self::default();
+        for (place, identity) in marks {
+            places.of_host.insert(without_port(&place), identity.clone());
+            places.exact.insert(place, identity);
+        }
+        places
+    }
+}
+
+impl Catalog {
+    /// Returns the version of [`Catalog::readers`], or `None` while no forge provides any.
+    pub async fn readers_version(&self) -> Result<Option<ReadersVersion>, CatalogError> {
+        let told: Result<(i64, i64, i64, i64), _> = on!(self, pool => sqlx::query_as(concat!(
+            "SELECT COUNT(CASE WHEN o.by_forge OR o.restricts THEN 1 END), \
+             CAST(COALESCE(SUM(o.readers_version), 0) AS BIGINT), \
+             COUNT(CASE WHEN (o.by_forge OR o.restricts) AND ", is_outdated!(), " THEN 1 END), \
+             (SELECT COUNT(*) FROM codesearch_restrictions) FROM codesearch_connections o"
+        ))
+        .bind(now())
+        .fetch_one(pool)
+        .await);
+        let (connections, told, outdated, restrictions) = told.map_err(failed())?;
+        // Issues change the version, too.
+        if connections == 0 && told == 0 && restrictions == 0 {
+            return Ok(None);
+        }
+        let newest: Result<Option<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT id FROM codesearch_repositories ORDER BY id DESC LIMIT 1",
+        )
+        .fetch_optional(pool)
+        .await);
+        let newest = newest.map_err(failed())?.map_or(Uuid::nil(), |(id,)| id);
+        Ok(Some(ReadersVersion { outdated, connections, told, restrictions, newest }))
+    }
+
+    pub async fn readers(&self) -> Result<Readers, CatalogError> {
+        // Read first: the readers of a repository are stored before the repository.
+        let repositories: Result<Vec<(Uuid, String, String)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT id, tenant, url FROM codesearch_repositories WHERE removed_at IS NULL \
+             AND (EXISTS (SELECT 1 FROM codesearch_connections WHERE by_forge OR restricts) \
+               OR EXISTS (SELECT 1 FROM codesearch_restrictions))",
+        )
+        .fetch_all(pool)
+        .await);
+        let repositories = repositories.map_err(failed())?;
+        let (rows, marks) = self.restricted().await?;
+        let by_forge: Result<(i64,), _> = on!(self, pool => sqlx::query_as(
+            "SELECT COUNT(*) FROM codesearch_connections WHERE restricts",
+        )
+        .fetch_one(pool)
+        .await);
+        let by_forge = by_forge.map_err(failed())?.0 > 0 || !marks.is_empty();
+        let (mut names, nobody) = (ReaderSets::default(), Arc::default());
+        let (mut of, mut of_identity) = (HashMap::new(), HashMap::new());
+        for row in &rows {
+            let readers =
+                if row.is_outdated { Arc::clone(&nobody) } else { names.read(&row.readers) };
+            let mark = row.place_and_identity().and_then(|(place, _)| {
+                let mark = marks.get(&row.tenant)?.get(&place)?;
+                Some((mark, place))
+            });
+            // Another forge decides: this one has a copy, or reports a URL that it does not serve.
+            if mark.is_some_and(|(mark, place)| !mark.is_of(&forge_at(&row.forge_url), &place)) {
+                // This forge still decides about its issues.
+                if let Some(id) = row.issues_id {
+                    let issue_readers = row.issue_readers.as_ref().filter(|_| !row.is_outdated);
+                    let readers = issue_readers.map_or(readers, |names_of| names.read(names_of));
+                    add(&mut of, RepositoryId(id), &readers);
+                }
+                continue;
+            }
+            if let Some(id) = row.repository_id {
+                add(&mut of, RepositoryId(id), &readers);
+            }
+            if let Some((_, identity)) = row.place_and_identity() {
+                add(&mut of_identity, (&row.tenant, identity), &readers);
+            }
+            if let Some((id, readers)) = row.issues_id.zip(row.issue_readers.as_ref()) {
+                let readers = names.read(readers);
+                add(&mut of, RepositoryId(id), &readers);
+            }
+        }
+        let places: HashMap<String, RestrictedPlaces> = marks
+            .into_iter()
+            .map(|(tenant, marks)| {
+                let marks = marks.into_iter().map(|(place, mark)| (place, mark.identity));
+                (tenant, RestrictedPlaces::new(marks))
+            })
+            .collect();
+        let mut public = None;
+        for (id, tenant, url) in &repositories {
+            let id = RepositoryId(*id);
+            let Some(places) = places.get(tenant).filter(|_| !of.contains_key(&id)) else {
+                continue;
+            };
+            let Some(place) = place(url) else { continue };
+            let identity = match places.exact.get(&place) {
+                Some(identity) => identity,
+                None => {
+                    let Some(identity) = places.of_host.get(&without_port(&place)) else {
+                        continue;
+                    };
+                    // Another forge on the host may have a public repository with this name.
+                    let public = match &mut public {
+                        Some(public) => public,
+                        None => public.insert(self.public_repositories().await?),
+                    };
+                    if public.contains(&id) {
+                        continue;
+                    }
+                    identity
+                }
+            };
+            let readers = of_identity.get(&(tenant, identity.clone())).unwrap_or(&nobody);
+            of.insert(id, Arc::clone(readers));
+        }
+        let known = repositories.iter().map(|(id, ..)| RepositoryId(*id)).collect();
+        let (issues, default_branches) = self.issues_and_branches().await?;
+        let accounts = self.account_sources().await?;
+        Ok(Readers { by_forge, issues, default_branches, known, of, accounts })
+    }
+
+    /// Returns the repositories that the forge at their host and port shows to everyone.
+    async fn public_repositories(&self) -> Result<HashSet<RepositoryId>, CatalogError> {
+        let rows: Result<Vec<(Uuid, String, String)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT c.repository_id, c.url, o.url FROM codesearch_connected c \
+             JOIN codesearch_connections o ON o.id = c.connection_id \
+             WHERE c.public AND c.wanted AND c.repository_id IS NOT NULL",
+        )
+        .fetch_all(pool)
+        .await);
+        let is_served = |url: &str, forge: &str| {
+            place(url).is_some_and(|place| serves(&forge_at(forge), &place))
+        };
+        let rows = rows.map_err(failed())?.into_iter();
+        let served = rows.filter(|(_, url, forge)| is_served(url, forge));
+        Ok(served.map(|(id, ..)| RepositoryId(id)).collect())
+    }
+
+    /// Returns the repository that each repository of issues is about, and the default branches of
+    /// these.
+    async fn issues_and_branches(
+        &self,
+    ) -> Result<(HashMap<RepositoryId, RepositoryId>, HashMap<RepositoryId, String>), CatalogError>
+    {
+        let rows: Result<Vec<(Uuid, Uuid, Option<String>)>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT i.repository_id, c.repository_id, r.default_branch \
+             FROM codesearch_issues i JOIN codesearch_connected c \
+             ON c.connection_id = i.connection_id AND c.forge_id = i.forge_id \
+             LEFT JOIN codesearch_repositories r ON r.id = c.repository_id \
+             WHERE c.repository_id IS NOT NULL",
+        )
+        .fetch_all(pool)
+        .await);
+        let (mut issues, mut default_branches) = (HashMap::new(), HashMap::new());
+        for (id, about, default_branch) in rows.map_err(failed())? {
+            issues.insert(RepositoryId(id), RepositoryId(about));
+            default_branches.extend(default_branch.map(|name| (RepositoryId(about), name)));
+        }
+        Ok((issues, default_branches))
+    }
+}

@@ -1,0 +1,213 @@
+//! Provides a key to one `ssh` process through a separate `ssh-agent`, which receives it through a
+//! pipe. The key is never on disk, in an argument or in the environment.
+
+use std::fs::OpenOptions;
+use std::io::{self, BufRead, BufReader, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use aeterna_access::token::Secret;
+use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
+
+use super::GitError;
+
+/// Command that the agent runs. The agent ends soon after its command, which ends when its standard
+/// input closes. No agent can therefore outlive a killed server.
+const COMPANION: [&str; 3] = ["sh", "-c", "echo $SSH_AGENT_PID; exec cat"];
+
+/// Running `ssh-agent` with its files for `ssh`. Both are removed on drop.
+pub(super) struct Agent {
+    companion: Child,
+    process: Option<Pid>,
+    folder: TempDir,
+    has_known_hosts: bool,
+}
+
+impl Agent {
+    /// Starts an agent with this key. The other programs of OpenSSH are taken from the folder of `ssh`.
+    pub(super) fn start(
+        ssh: &Path,
+        key: &Secret,
+        known_hosts: Option<&str>,
+    ) -> Result<Self, GitError> {
+        let folder = tempfile::Builder::new().prefix("aeterna-ssh-").tempdir();
+        let folder =
+            folder.map_err(GitError::io("cannot create a folder in", std::env::temp_dir()))?;
+        let socket = folder.path().join("agent");
+        let program = sibling_program(ssh, "ssh-agent");
+        let companion = isolated_command(&program)
+            .arg("-a")
+            .arg(&socket)
+            .args(COMPANION)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .map_err(GitError::io("cannot start", &program))?;
+        let has_known_hosts = known_hosts.is_some();
+        let mut agent = Self { companion, process: None, folder, has_known_hosts };
+        agent.started().map_err(GitError::io("cannot start", &program))?;
+        let program = sibling_program(ssh, "ssh-add");
+        agent
+            .add(&program, &socket, key)
+            .map_err(GitError::io("cannot give a key to", &program))?;
+        if let Some(known_hosts) = known_hosts {
+            let path = agent.known_hosts();
+            write(&path, &lines(known_hosts)).map_err(GitError::io("cannot write", path))?;
+        }
+        Ok(agent)
+    }
+
+    /// Waits for the agent's process id. Its socket exists by then.
+    fn started(&mut self) -> io::Result<()> {
+        let mut line = String::new();
+        if let Some(output) = self.companion.stdout.take() {
+            BufReader::new(output).read_line(&mut line)?;
+        }
+        self.process = line.trim().parse().ok().and_then(Pid::from_raw);
+        match self.process {
+            Some(_) => Ok(()),
+            None => Err(io::Error::other("it ended at once")),
+        }
+    }
+
+    /// Adds the key, and writes its public part to a file, so that `ssh` offers this key first.
+    fn add(&self, program: &Path, socket: &Path, key: &Secret) -> io::Result<()> {
+        let command = || {
+            let mut command = isolated_command(program);
+            command.env("SSH_AUTH_SOCK", socket).stdout(Stdio::piped()).stderr(Stdio::piped());
+            command
+        };
+        let mut adding = command().args(["-q", "-"]).stdin(Stdio::piped()).spawn()?;
+        if let Some(mut stdin) = adding.stdin.take() {
+            stdin.write_all(key.expose().as_bytes())?;
+        }
+        let added = adding.wait_with_output()?;
+        let listed = command().arg("-L").stdin(Stdio::null()).output()?;
+        for output in [&added, &listed] {
+            if !output.status.success() {
+                // The message does not quote the key.
+                let said = String::from_utf8_lossy(&output.stderr);
+                let reason = format!("the key of the credential cannot be used: {}", said.trim());
+                return Err(io::Error::other(reason));
+            }
+        }
+        write(&self.public_key(), &String::from_utf8_lossy(&listed.stdout))
+    }
+
+    fn public_key(&self) -> PathBuf {
+        self.folder.path().join("key.pub")
+    }
+
+    fn known_hosts(&self) -> PathBuf {
+        self.folder.path().join("known_hosts")
+    }
+
+    /// Returns the options with which `ssh` uses the key and trusts only the given host keys.
+    pub(super) fn options(&self) -> Vec<String> {
+        let quoted = |path: PathBuf| {
+            // `ssh` replaces tokens that begin with `%`.
+            format!("\"{}\"", path.display().to_string().replace('%', "%%"))
+        };
+        let mut options = vec![
+            format!("IdentityAgent={}", quoted(self.folder.path().join("agent"))),
+            format!("IdentityFile={}", quoted(self.public_key())),
+            "IdentitiesOnly=yes".to_owned(),
+        ];
+        if self.has_known_hosts {
+            options.extend([
+                format!("UserKnownHostsFile={}", quoted(self.known_hosts())),
+                "GlobalKnownHostsFile=/dev/null".to_owned(),
+                "StrictHostKeyChecking=yes".to_owned(),
+            ]);
+        }
+        options
+    }
+}
+
+impl Drop for Agent {
+    fn drop(&mut self) {
+        // Errors mean that the processes have already ended.
+        if let Some(process) = self.process {
+            let _ = kill_process(process, Signal::TERM);
+        }
+        let _ = self.companion.kill();
+        let _ = self.companion.wait();
+    }
+}
+
+/// Returns a command without this process's environment, except for `PATH` and `HOME`.
+fn isolated_command(program: &Path) -> Command {
+    let mut command = Command::new(program);
+    command.env_clear();
+    for name in ["PATH", "HOME"] {
+        command.envs(std::env::var_os(name).map(|value| (name, value)));
+    }
+    command
+}
+
+/// Returns the path of a program in the folder of `ssh`, or only its name if `ssh` has no folder.
+fn sibling_program(ssh: &Path, name: &str) -> PathBuf {
+    match ssh.parent().filter(|folder| !folder.as_os_str().is_empty()) {
+        Some(folder) => folder.join(name),
+        None => PathBuf::from(name),
+    }
+}
+
+/// Formats lines for `known_hosts`. A key without a host applies to all hosts.
+fn lines(known_hosts: &str) -> String {
+    let is_key = |line: &str| ["ssh-", "ecdsa-", "sk-"].iter().any(|kind| line.starts_with(kind));
+    let lines = known_hosts.lines().map(str::trim).filter(|line| !line.is_empty());
+    lines
+        .map(|line| if is_key(line) { format!("* {line}\n") } else { format!("{line}\n") })
+        .collect()
+}
+
+fn write(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    file.write_all(text.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_key_without_a_host_applies_to_every_host() {
+        let given = "ssh-ed25519 AAAA\n\ngit.example ssh-rsa BBBB\n|1|x= ecdsa-sha2-nistp256 CCCC";
+        let written =
+            "* ssh-ed25519 AAAA\ngit.example ssh-rsa BBBB\n|1|x= ecdsa-sha2-nistp256 CCCC\n";
+        assert_eq!(lines(given), written);
+    }
+
+    #[test]
+    fn programs_are_beside_ssh() {
+        assert_eq!(sibling_program(Path::new("ssh"), "ssh-add"), Path::new("ssh-add"));
+        assert_eq!(sibling_program(Path::new("/opt/ssh"), "ssh-add"), Path::new("/opt/ssh-add"));
+    }
+
+    #[test]
+    fn an_agent_has_its_key_and_leaves_nothing() {
+        let keys = TempDir::new().unwrap();
+        let path = keys.path().join("key");
+        let options = ["-q", "-t", "ed25519", "-N", "", "-f"];
+        let made = Command::new("ssh-keygen").args(options).arg(&path).status().unwrap();
+        assert!(made.success());
+        let key = Secret::new(fs::read_to_string(&path).unwrap());
+        let agent = Agent::start(Path::new("ssh"), &key, Some("ssh-ed25519 AAAA")).unwrap();
+        let public = fs::read_to_string(path.with_extension("pub")).unwrap();
+        let offered = fs::read_to_string(agent.public_key()).unwrap();
+        let key_of = |line: &str| line.split(' ').nth(1).map(str::to_owned);
+        assert_eq!(key_of(&offered), key_of(&public));
+        assert_eq!(agent.options().len(), 6);
+        let folder = agent.folder.path().to_owned();
+        drop(agent);
+        assert!(!folder.exists());
+        let error = Agent::start(Path::new("ssh"), &Secret::new("hunter2\n"), None).err().unwrap();
+        assert!(!error.to_string().contains("hunter2"), "{error}");
+    }
+}

@@ -1,0 +1,87 @@
+//! Work that waits for the manager's background threads.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use aeterna_index::RepositoryId;
+use parking_lot::{Condvar, Mutex};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MirrorWork {
+    Upload,
+    Restore,
+}
+
+/// One queue per background thread.
+#[derive(Default)]
+pub(crate) struct Backlog {
+    /// Repositories whose symbols are not searchable yet.
+    pub(crate) maintenance: WorkQueue<()>,
+    /// Repositories whose last changes are still to be read.
+    pub(crate) history: WorkQueue<()>,
+    /// Always empty outside of a cluster.
+    pub(crate) mirrors: WorkQueue<MirrorWork>,
+}
+
+impl Backlog {
+    pub(crate) fn wake_all(&self) {
+        self.maintenance.wake();
+        self.history.wake();
+        self.mirrors.wake();
+    }
+
+    pub(crate) fn forget_shard(&self, in_shard: impl Fn(&RepositoryId) -> bool) {
+        self.maintenance.pending.lock().retain(|id, _| !in_shard(id));
+        self.history.pending.lock().retain(|id, _| !in_shard(id));
+        self.mirrors.pending.lock().retain(|id, _| !in_shard(id));
+    }
+}
+
+/// At most one item of work per repository, and the signal that wakes the queue's thread.
+pub(crate) struct WorkQueue<W> {
+    pending: Mutex<BTreeMap<RepositoryId, W>>,
+    is_woken: Mutex<bool>,
+    woken: Condvar,
+}
+
+impl<W> Default for WorkQueue<W> {
+    fn default() -> Self {
+        Self { pending: Mutex::default(), is_woken: Mutex::default(), woken: Condvar::new() }
+    }
+}
+
+impl<W> WorkQueue<W> {
+    /// Does not wake the thread.
+    pub(crate) fn insert(&self, id: RepositoryId, work: W) {
+        self.pending.lock().insert(id, work);
+    }
+
+    pub(crate) fn remove(&self, id: RepositoryId) {
+        self.pending.lock().remove(&id);
+    }
+
+    pub(crate) fn ids(&self) -> Vec<RepositoryId> {
+        self.pending.lock().keys().copied().collect()
+    }
+
+    pub(crate) fn take_first(
+        &self,
+        is_ready: impl Fn(RepositoryId) -> bool,
+    ) -> Option<(RepositoryId, W)> {
+        let mut pending = self.pending.lock();
+        let id = *pending.keys().find(|id| is_ready(**id))?;
+        pending.remove_entry(&id)
+    }
+
+    pub(crate) fn wake(&self) {
+        *self.is_woken.lock() = true;
+        self.woken.notify_all();
+    }
+
+    /// Returns whether [`Self::wake`] was called since the last wait, or within `timeout`.
+    pub(crate) fn wait(&self, timeout: Duration) -> bool {
+        let mut is_woken = self.is_woken.lock();
+        self.woken.wait_while_for(&mut is_woken, |is_woken| !*is_woken, timeout);
+        std::mem::take(&mut *is_woken)
+    }
+}

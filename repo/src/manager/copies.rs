@@ -1,0 +1,189 @@
+//! Compares copies of shards with the catalog, to determine which of their repositories searches
+//! see and which are outdated.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_index::RepositoryId;
+
+use super::inner::Inner;
+use super::reconcile;
+use crate::ManagerError;
+use crate::catalog::{CatalogError, Changes, PageFilter, Record};
+use crate::shards::{ShardHandle, Shards};
+
+const MAX_COMPARE_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(crate) async fn run(inner: Arc<Inner>) {
+    let Some(cluster) = inner.cluster.clone() else { return };
+    let mut is_logged = false;
+    while !inner.stopping() {
+        if cluster.all_held().iter().any(|held| held.is_replica()) {
+            let looked = compare_with_catalog(&inner, &cluster).await;
+            if let (Err(error), false) = (&looked, is_logged) {
+                tracing::warn!(%error, "cannot compare replicas with the catalog");
+            }
+            is_logged = looked.is_err();
+        }
+        inner.shutdown.sleep(cluster.config.follow_every.min(MAX_COMPARE_INTERVAL)).await;
+    }
+}
+
+/// Updates which repositories of copies are visible, and which are outdated, after changes in the catalog.
+pub(crate) async fn compare_with_catalog(
+    inner: &Inner,
+    cluster: &Shards,
+) -> Result<(), ManagerError> {
+    // Fail at once, so that searches do not queue up for an unavailable catalog.
+    if cluster.is_catalog_unavailable() {
+        return Err(ManagerError::CatalogAway);
+    }
+    let asked = Instant::now();
+    let mut compared = inner.compared.lock().await;
+    // One comparison serves all callers that waited for its start.
+    if compared.began.is_some_and(|began| began >= asked) {
+        return Ok(());
+    }
+    let began = Instant::now();
+    let changes = changes(inner, cluster).await?;
+    for held in cluster.all_held() {
+        let now = changes.get(&held.shard).copied().unwrap_or_default();
+        let before = compared.shards.get(&held.shard).copied();
+        if is_searched_copy(inner, cluster, held.shard) && before != Some(now) {
+            let since = before.filter(|before| before.deletions == now.deletions);
+            compare_shard(inner, cluster, held.shard, since).await?;
+            // If the takeover of the shard began meanwhile, the comparison is incomplete. It must
+            // be repeated if the shard stays a copy.
+            if is_replica(cluster, held.shard) {
+                compared.shards.insert(held.shard, now);
+            }
+        }
+    }
+    compared.began = Some(began);
+    Ok(())
+}
+
+async fn changes(inner: &Inner, cluster: &Shards) -> Result<BTreeMap<u32, Changes>, ManagerError> {
+    let changes = async || match inner.catalog.changes().await? {
+        none if none.is_empty() && !inner.catalog.has_cluster().await? => {
+            Err(CatalogError::Emptied)
+        }
+        changes => Ok(changes),
+    };
+    cluster.ask_catalog(changes()).await?.ok_or(ManagerError::CatalogAway)
+}
+
+fn is_replica(cluster: &Shards, shard: u32) -> bool {
+    cluster.held(shard).is_some_and(|held| held.is_replica())
+}
+
+/// Whether a shard is searched as a copy. This includes the time in which this node takes it over.
+fn is_searched_copy(inner: &Inner, cluster: &Shards, shard: u32) -> bool {
+    let is_copy = |held: Arc<ShardHandle>| held.with_copy_state(|_| ()).is_some();
+    cluster.held(shard).is_some_and(is_copy) && inner.index.shard(shard).is_some()
+}
+
+/// Compares a copy with the catalog's changes since the last comparison. `None` compares all
+/// entries, which is necessary after deletions, as these leave no entry.
+async fn compare_shard(
+    inner: &Inner,
+    cluster: &Shards,
+    shard: u32,
+    since: Option<Changes>,
+) -> Result<(), ManagerError> {
+    let compare = |records: &[Record]| {
+        for record in records {
+            // After a takeover, the shard's own state is more recent.
+            if is_searched_copy(inner, cluster, shard) {
+                reconcile::note_outdated(inner, record)?;
+            }
+            // Removals are final, and searches use the copy until the takeover ends.
+            if record.removed {
+                inner.visibility.hide(&record.repository.tenant, record.repository.id);
+            }
+        }
+        Ok::<_, ManagerError>(())
+    };
+    let still = || is_replica(cluster, shard);
+    if let Some(since) = since {
+        let records = inner.catalog.changed_since(shard, since.changes).await?;
+        compare(&records)?;
+        inner.visibility.show_as_recorded(still, &records);
+        return Ok(());
+    }
+    let present = present(inner, shard, compare).await?;
+    inner.visibility.show_only(shard, still, present.iter().map(|(tenant, id)| (&**tenant, *id)));
+    Ok(())
+}
+
+/// Compares the catalog's entries of a shard. Returns the repositories that were not removed, each
+/// with its tenant.
+async fn present(
+    inner: &Inner,
+    shard: u32,
+    compare: impl Fn(&[Record]) -> Result<(), ManagerError>,
+) -> Result<Vec<(String, RepositoryId)>, ManagerError> {
+    let (mut present, mut pages) = (Vec::new(), inner.catalog.pages(Some(shard), PageFilter::All));
+    while let Some(records) = pages.next().await? {
+        compare(&records)?;
+        let left = records.into_iter().filter(|record| !record.removed);
+        present.extend(left.map(|Record { repository, .. }| (repository.tenant, repository.id)));
+    }
+    Ok(present)
+}
+
+type Compare = fn(&Inner, &Record) -> Result<(), ManagerError>;
+
+async fn show_shard(
+    inner: &Inner,
+    cluster: &Shards,
+    held: &ShardHandle,
+    compare: Compare,
+) -> Result<(), ManagerError> {
+    let is_it = || cluster.held(held.shard).is_some_and(|now| std::ptr::eq(&*now, held));
+    let compare = |records: &[Record]| {
+        records.iter().filter(|_| is_it()).try_for_each(|record| compare(inner, record))
+    };
+    let present = present(inner, held.shard, compare).await?;
+    inner.visibility.show_only(
+        held.shard,
+        is_it,
+        present.iter().map(|(tenant, id)| (&**tenant, *id)),
+    );
+    Ok(())
+}
+
+pub(super) async fn show_newer(inner: &Inner, held: &ShardHandle) -> Result<(), ManagerError> {
+    let Some(cluster) = &inner.cluster else { return Ok(()) };
+    // The copy may include uploads that the owner has not recorded in the catalog yet. These do not
+    // make it outdated.
+    show_shard(inner, cluster, held, reconcile::check_outdated).await
+}
+
+/// Shows the repositories of a new copy: those in the catalog, or those in the copy if the catalog
+/// is unavailable.
+pub(super) async fn show_new(inner: &Inner, held: &ShardHandle) -> Result<(), ManagerError> {
+    let Some(cluster) = &inner.cluster else { return Ok(()) };
+    let known = match changes(inner, cluster).await {
+        Ok(changes) => {
+            show_shard(inner, cluster, held, reconcile::note_outdated).await?;
+            Some(changes.get(&held.shard).copied().unwrap_or_default())
+        }
+        Err(ManagerError::CatalogAway) => {
+            let infos = inner.index.shard(held.shard).map(|shard| shard.repositories());
+            let infos = infos.unwrap_or_default();
+            let all = infos.iter().map(|info| (&*info.tenant, info.id));
+            inner.visibility.show_only(held.shard, || true, all);
+            None
+        }
+        Err(error) => return Err(error),
+    };
+    let mut compared = inner.compared.lock().await;
+    match known {
+        Some(known) => drop(compared.shards.insert(held.shard, known)),
+        // The next comparison must include all entries.
+        None => drop(compared.shards.remove(&held.shard)),
+    }
+    Ok(())
+}

@@ -1,0 +1,89 @@
+//! Counts that the manager keeps in memory: usage of repositories, and restored mirrors.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use aeterna_index::{RepositoryId, RepositoryInfo};
+use parking_lot::Mutex;
+
+use crate::catalog::UsageCounts;
+use crate::collection::tenant_of;
+
+/// Maximum number of counts in memory while the catalog is unavailable.
+const MAX_BUFFERED_COUNTS: usize = 100_000;
+
+/// Counts that are not in the catalog yet, by tenant and by repository.
+#[derive(Debug, Default)]
+pub(crate) struct UsageCounters(Mutex<HashMap<(String, Option<RepositoryId>), UsageCounts>>);
+
+impl UsageCounters {
+    pub(crate) fn take(&self) -> Vec<((String, Option<RepositoryId>), UsageCounts)> {
+        std::mem::take(&mut *self.0.lock()).into_iter().collect()
+    }
+
+    pub(crate) fn add(&self, tenant: &str, repository: Option<RepositoryId>, used: UsageCounts) {
+        let mut counts = self.0.lock();
+        let key = (tenant.to_owned(), repository);
+        // Above the limit, new keys are not counted until the catalog answers.
+        if counts.len() < MAX_BUFFERED_COUNTS || counts.contains_key(&key) {
+            let count = counts.entry(key).or_default();
+            count.searches += used.searches;
+            count.reads += used.reads;
+        }
+    }
+
+    pub(crate) fn read(&self, tenant: &str, repository: RepositoryId) {
+        let used = UsageCounts { searches: 0, reads: 1 };
+        self.add(tenant, None, used);
+        self.add(tenant, Some(repository), used);
+    }
+
+    pub(crate) fn searched(&self, found: HashMap<RepositoryId, Arc<RepositoryInfo>>) {
+        for info in found.into_values() {
+            self.found(&info.tenant, info.whole());
+        }
+    }
+
+    /// Counts a search with results in a repository. Results in collections, such as issues, do not count.
+    pub(crate) fn found(&self, tenant: &str, repository: RepositoryId) {
+        if tenant_of(tenant) == tenant {
+            self.add(tenant, Some(repository), UsageCounts { searches: 1, reads: 0 });
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RestoredMirrors {
+    pub from_bundles: u64,
+    pub bundle_bytes: u64,
+    /// Mirrors fetched from the remote although the repository was already indexed.
+    pub cloned_again: u64,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct MirrorCounters {
+    from_bundles: AtomicU64,
+    bundle_bytes: AtomicU64,
+    cloned_again: AtomicU64,
+}
+
+impl MirrorCounters {
+    pub(crate) fn restored(&self, bytes: u64) {
+        self.from_bundles.fetch_add(1, Ordering::Relaxed);
+        self.bundle_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn cloned_again(&self) {
+        self.cloned_again.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn now(&self) -> RestoredMirrors {
+        let now = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
+        RestoredMirrors {
+            from_bundles: now(&self.from_bundles),
+            bundle_bytes: now(&self.bundle_bytes),
+            cloned_again: now(&self.cloned_again),
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Traits by which the manager's creator supplies documents that do not come from git.
+
+use std::fmt::Debug;
+
+use aeterna_index::TicketKind;
+
+use crate::ManagerError;
+use crate::git::Document;
+
+/// URL scheme of repositories of documents. Users cannot add such URLs.
+pub const SCHEME: &str = "documents://";
+
+pub const ISSUE_BRANCHES: [&str; 3] =
+    [TicketKind::Issue.branch(), TicketKind::PullRequest.branch(), TicketKind::WikiPage.branch()];
+
+pub const ACCOUNT_BRANCHES: [&str; 2] =
+    [TicketKind::User.branch(), TicketKind::Organisation.branch()];
+
+pub trait DocumentSource: Debug + Send + Sync {
+    /// Opens the documents at an address. Blocks.
+    ///
+    /// # Errors
+    /// Fails with [`ManagerError::NotFound`] if the address no longer exists.
+    fn open(&self, address: &str) -> Result<Box<dyn Documents>, ManagerError>;
+}
+
+pub trait Documents {
+    /// Reads the changes since `cursor`, which an earlier reading reached; `None` reads everything.
+    /// Blocks. Returns false if there is more to read: long readings are interrupted so that the
+    /// documents so far are indexed.
+    fn read(&self, cursor: Option<&str>, into: &mut dyn DocumentSink)
+    -> Result<bool, ManagerError>;
+
+    fn branches(&self) -> &'static [&'static str] {
+        &ISSUE_BRANCHES
+    }
+
+    /// Whether there are changes since `cursor`. Blocks.
+    fn has_changed(&self, cursor: Option<&str>) -> Result<bool, ManagerError>;
+
+    fn wiki(&self) -> Option<Wiki>;
+}
+
+pub trait DocumentSink {
+    fn is_stopped(&self) -> bool;
+
+    /// Lists branches and paths of all documents, including wiki pages and documents that were just added.
+    fn paths(&mut self) -> Result<Vec<(&'static str, String)>, ManagerError>;
+
+    /// Like [`Self::paths`], but with the folder of each document instead of its path.
+    fn known(&mut self) -> Result<Vec<(&'static str, String)>, ManagerError> {
+        let folder = |(branch, path): (_, String)| {
+            path.rsplit_once('/').map(|(folder, _)| (branch, folder.to_owned()))
+        };
+        Ok(self.paths()?.into_iter().filter_map(folder).collect())
+    }
+
+    fn put(&mut self, document: Document);
+
+    /// Records the position of the source after the documents added so far.
+    fn reached(&mut self, cursor: String) -> Result<(), ManagerError>;
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Wiki {
+    pub url: String,
+    /// Common beginning of the pages' web addresses.
+    pub pages: String,
+}

@@ -1,0 +1,86 @@
+//! Steps of a job that bring a mirror up to date: restoring it, and fetching into it.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+use aeterna_index::RepositoryId;
+use tokio::runtime::Handle;
+
+use super::document_source::SCHEME;
+use super::inner::Inner;
+use super::mirrors::MirrorBackup;
+use super::{blocking, documents};
+use crate::catalog::{Archive, JobKind, Record};
+use crate::git::{self, FetchContext, Fetched, MirrorPaths, RemoteUrl};
+use crate::{ManagerError, spans};
+
+pub(super) async fn restore_mirror(
+    inner: &Arc<Inner>,
+    (id, archive): (RepositoryId, Option<&Archive>),
+    cancel: &Arc<AtomicBool>,
+) -> Result<(), ManagerError> {
+    if inner.cluster.is_none() && archive.is_none() {
+        return Ok(());
+    }
+    let Ok(cold) = inner.archives() else { return Ok(()) };
+    let (inner, cancel) = (inner.clone(), cancel.clone());
+    let runtime = Handle::current();
+    blocking::run("restore-mirror", move || {
+        aeterna_index::yield_to_searches(inner.config.background_nice);
+        let mirrors = MirrorBackup { inner: &inner, runtime: &runtime, cold: &cold, id };
+        mirrors.restore(&cancel).map(drop)
+    })
+    .await
+}
+
+pub(super) async fn fetch(
+    inner: &Arc<Inner>,
+    record: &Record,
+    kind: JobKind,
+    cancel: &Arc<AtomicBool>,
+) -> Result<Fetched, ManagerError> {
+    let id = record.repository.id;
+    let (globs, url) = (record.repository.branches.clone(), record.repository.url.clone());
+    let (inner, cancel, runtime) = (inner.clone(), cancel.clone(), Handle::current());
+    if let Some(address) = url.strip_prefix(SCHEME) {
+        let (address, record, reading) = (address.to_owned(), record.clone(), Arc::clone(&inner));
+        let (fetched, is_all) = blocking::run("read-documents", move || {
+            aeterna_index::yield_to_searches(reading.config.background_nice);
+            documents::fetch(&reading, &runtime, &record, &address, &cancel)
+        })
+        .await?;
+        if !is_all {
+            inner.request(id, JobKind::Sync).await?;
+        }
+        return Ok(fetched);
+    }
+    let tenant = record.repository.tenant.clone();
+    // The first attempt of a new indexing reuses the mirror; later attempts fetch everything again.
+    let anew = kind == JobKind::Reindex && record.repository.attempts > 0;
+    let fetch = move || {
+        aeterna_index::yield_to_searches(inner.config.background_nice);
+        // Local paths are checked on disk.
+        let url = RemoteUrl::parse_stored(&url, &inner.config.git)?;
+        let home = inner.mirror_path(id);
+        let temporary = inner.config.base_path.join(format!("tmp-{id}"));
+        let context = FetchContext {
+            config: &inner.config.git,
+            stop: &|| cancel.load(Ordering::Acquire),
+            report: &|progress| inner.report(id, progress),
+            location: url.to_string(),
+            started: Instant::now(),
+        };
+        let place = MirrorPaths { home: &home, temporary: &temporary };
+        let login = runtime.block_on(inner.remotes.login(&tenant, &url))?;
+        let remote = inner.remotes.remote(&url, login.as_ref());
+        let receive = || git::fetch_from(&remote, place, &globs, anew, &context);
+        let fetched = inner.remotes.observer.of("fetch", receive);
+        if fetched.is_err() {
+            git::remove_folder(&temporary)?;
+        }
+        Ok(fetched?)
+    };
+    let told = |error: &ManagerError| spans::failed(&tracing::Span::current(), error);
+    blocking::run("fetch", move || fetch().inspect_err(told)).await
+}

@@ -1,0 +1,86 @@
+//! Credentials, address restrictions and observers for calls to git remotes.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::credential::{CredentialError, IdentityStore, Login};
+
+use super::document_source::DocumentSource;
+use super::types::IdleDays;
+use crate::cold_storage::ColdStorage;
+use crate::collection::tenant_of;
+use crate::git::{GitError, Remote, RemoteUrl};
+
+#[derive(Clone, Copy, Debug)]
+pub struct RemoteCall {
+    /// `fetch` for a repository's fetch, `look` for other calls such as polls.
+    pub operation: &'static str,
+    /// Error code; `None` after a success.
+    pub failed: Option<&'static str>,
+    pub elapsed: Duration,
+}
+
+#[derive(Clone, Default)]
+pub struct RemoteObserver(Option<Arc<dyn Fn(RemoteCall) + Send + Sync>>);
+
+impl RemoteObserver {
+    /// `callback` must not block.
+    pub fn new(callback: impl Fn(RemoteCall) + Send + Sync + 'static) -> Self {
+        Self(Some(Arc::new(callback)))
+    }
+
+    pub(crate) fn of<T>(
+        &self,
+        operation: &'static str,
+        call: impl FnOnce() -> Result<T, GitError>,
+    ) -> Result<T, GitError> {
+        let started = Instant::now();
+        let answer = call();
+        if let Some(callback) = &self.0 {
+            let failed = answer.as_ref().err().map(GitError::code);
+            callback(RemoteCall { operation, failed, elapsed: started.elapsed() });
+        }
+        answer
+    }
+}
+
+impl fmt::Debug for RemoteObserver {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if self.0.is_some() { "RemoteObserver" } else { "nobody" })
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct RemoteAccess {
+    pub identities: Option<Arc<IdentityStore>>,
+    pub public_only: bool,
+    /// Maximum polling interval for remotes without recent changes. `None` polls all remotes at the
+    /// same interval.
+    pub quiet_interval: Option<Duration>,
+    pub documents: Option<Arc<dyn DocumentSource>>,
+    pub observer: RemoteObserver,
+    /// Storage for archived repositories. `None` uses the cluster's cold storage.
+    pub archive: Option<Arc<ColdStorage>>,
+    /// Time without use after which repositories are archived.
+    pub idle: IdleDays,
+}
+
+impl RemoteAccess {
+    pub(crate) async fn login(
+        &self,
+        tenant: &str,
+        url: &RemoteUrl,
+    ) -> Result<Option<Login>, CredentialError> {
+        let Some(identities) = &self.identities else { return Ok(None) };
+        match url.address() {
+            Some(address) => identities.login(tenant_of(tenant), address.remote()).await,
+            None => Ok(None),
+        }
+    }
+
+    pub(crate) fn remote<'a>(&self, url: &'a RemoteUrl, login: Option<&'a Login>) -> Remote<'a> {
+        Remote { url, login, public_only: self.public_only }
+    }
+}

@@ -1,0 +1,36 @@
+//! The signal that stops the manager's tasks and threads.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+
+#[derive(Default)]
+pub(crate) struct Shutdown {
+    is_requested: AtomicBool,
+    sleepers: Notify,
+}
+
+impl Shutdown {
+    pub(crate) fn request(&self) {
+        self.is_requested.store(true, Ordering::Release);
+        self.sleepers.notify_waiters();
+    }
+
+    pub(crate) fn is_requested(&self) -> bool {
+        self.is_requested.load(Ordering::Acquire)
+    }
+
+    pub(crate) async fn sleep(&self, time: Duration) {
+        let stopped = self.sleepers.notified();
+        tokio::pin!(stopped);
+        // Register before checking the flag, so that a stop in between is not missed.
+        stopped.as_mut().enable();
+        if !self.is_requested() {
+            tokio::select! {
+                () = tokio::time::sleep(time) => {}
+                () = stopped => {}
+            }
+        }
+    }
+}

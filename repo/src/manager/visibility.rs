@@ -1,0 +1,264 @@
+//! Which repositories searches see, and which of them the index lacks or has in an older state.
+//!
+//! Every search needs this, so it is kept in memory. A search must read the visible repositories
+//! first, then the unindexed ones, and then the index. It misses none then: a repository that is
+//! not listed as unindexed was already indexed.
+//!
+//! `visible` is always locked before `unindexed` or `outdated`; those two are never locked together.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+
+use aeterna_index::search::{NotInIndex, UnindexedRepository, Visible};
+use aeterna_index::{RepositoryId, ShardSet};
+use parking_lot::{Mutex, RwLock};
+
+use crate::catalog::Record;
+use crate::repository::{Repository, State};
+
+/// Archived repositories are not added beyond this many entries, so answers name only some of them.
+/// Repositories that are still to be indexed are always added, as an answer without them would be
+/// incomplete.
+const MAX_UNINDEXED: usize = 50_000;
+
+type Unindexed = Arc<BTreeMap<RepositoryId, UnindexedRepository>>;
+type ByTenant = HashMap<String, Arc<HashSet<RepositoryId>>>;
+
+pub(crate) struct Visibility {
+    index: Arc<ShardSet>,
+    is_cluster: bool,
+    visible: RwLock<ByTenant>,
+    unindexed: Mutex<Unindexed>,
+    /// Names of repositories whose index is behind the catalog, because the shard's previous owner
+    /// died before its last upload.
+    outdated: Mutex<HashMap<RepositoryId, String>>,
+}
+
+impl Visibility {
+    pub(crate) fn new(index: Arc<ShardSet>, is_cluster: bool) -> Self {
+        let (visible, unindexed, outdated) = Default::default();
+        Self { index, is_cluster, visible, unindexed, outdated }
+    }
+
+    pub(crate) fn of_tenant(&self, tenant: &str) -> Visible {
+        let visible = self.visible.read();
+        Visible::Only(visible.get(tenant).cloned().unwrap_or_default())
+    }
+
+    /// Shows a repository in searches. Returns whether it was hidden.
+    pub(crate) fn show(&self, tenant: &str, id: RepositoryId) -> bool {
+        let mut visible = self.visible.write();
+        change_visible(&mut visible, tenant, (id, true))
+    }
+
+    pub(crate) fn hide(&self, tenant: &str, id: RepositoryId) {
+        let mut visible = self.visible.write();
+        change_visible(&mut visible, tenant, (id, false));
+        self.forget_unindexed(id);
+    }
+
+    /// Makes exactly these repositories of a shard visible, each given with its tenant. Does
+    /// nothing if `is_current` returns false, which is checked under the lock.
+    pub(crate) fn show_only<'a>(
+        &self,
+        shard: u32,
+        is_current: impl Fn() -> bool,
+        repositories: impl Iterator<Item = (&'a str, RepositoryId)>,
+    ) {
+        let mut visible = self.visible.write();
+        if !is_current() {
+            return;
+        }
+        let mut wanted: HashMap<&str, HashSet<RepositoryId>> = HashMap::new();
+        let mut present = HashSet::new();
+        for (tenant, id) in repositories {
+            wanted.entry(tenant).or_default().insert(id);
+            present.insert(id);
+        }
+        for tenant in wanted.keys() {
+            visible.entry((*tenant).to_owned()).or_default();
+        }
+        let in_shard = |id: &RepositoryId| self.index.number_of(*id) == shard;
+        for (tenant, ids) in visible.iter_mut() {
+            let wanted = wanted.remove(tenant.as_str()).unwrap_or_default();
+            let known = ids.iter().filter(|id| in_shard(id));
+            // Running searches share the set, so `make_mut` copies it. Avoid that if nothing changes.
+            if known.clone().count() != wanted.len() || !known.clone().all(|id| wanted.contains(id))
+            {
+                let ids = Arc::make_mut(ids);
+                ids.retain(|id| !in_shard(id));
+                ids.extend(wanted);
+            }
+        }
+        self.retain_in_shard(shard, &present, &present);
+    }
+
+    /// Shows these repositories and hides the removed ones. Does nothing if `is_current` returns false,
+    /// which is checked under the lock.
+    pub(crate) fn show_as_recorded(&self, is_current: impl Fn() -> bool, records: &[Record]) {
+        let mut visible = self.visible.write();
+        if is_current() {
+            for Record { repository, removed, .. } in records {
+                change_visible(&mut visible, &repository.tenant, (repository.id, !removed));
+            }
+        }
+    }
+
+    /// Shows a new repository in searches and notes that it is not indexed. Returns whether it was
+    /// hidden. Does nothing if it is already visible, as it may have been indexed meanwhile.
+    pub(crate) fn show_new(&self, record: &Record) -> bool {
+        let mut visible = self.visible.write();
+        let repository = &record.repository;
+        let is_new = change_visible(&mut visible, &repository.tenant, (repository.id, true));
+        if is_new {
+            self.note_unindexed(record);
+        }
+        is_new
+    }
+
+    /// Notes whether a repository is archived or still to be indexed, according to the catalog and,
+    /// outside of a cluster, the index. Further parts are left out, as the comparison of parts
+    /// covers them.
+    pub(crate) fn note_unindexed(&self, record: &Record) {
+        let repository = &record.repository;
+        let id = repository.id;
+        let why = match repository.state {
+            State::Approved | State::Cloning | State::Indexing | State::Ready => {
+                NotInIndex::Waiting
+            }
+            State::Error => NotInIndex::Failed,
+            State::Archived => NotInIndex::Archived,
+            State::Requested | State::Pending | State::Rejected => {
+                return self.forget_unindexed(id);
+            }
+        };
+        let is_held = || {
+            self.is_cluster
+                || self.index.shard_of(id).is_ok_and(|shard| shard.revisions(id).is_some())
+        };
+        let is_unindexed = !record.removed
+            && !repository.is_further_part()
+            && (why == NotInIndex::Archived || repository.indexed_at.is_none() || !is_held());
+        if !is_unindexed {
+            return self.forget_unindexed(id);
+        }
+        let one = UnindexedRepository { info: record.info(), texts: record.texts(), why };
+        let mut unindexed = self.unindexed.lock();
+        let is_full = unindexed.len() >= MAX_UNINDEXED && !unindexed.contains_key(&id);
+        if !is_full || why != NotInIndex::Archived {
+            // This copies the map if a running search uses it.
+            Arc::make_mut(&mut *unindexed).insert(id, one);
+        }
+    }
+
+    pub(crate) fn has_room_for_archived(&self) -> bool {
+        self.unindexed.lock().len() < MAX_UNINDEXED
+    }
+
+    pub(crate) fn describe_unindexed(&self, record: &Record) {
+        let (info, texts) = (record.info(), record.texts());
+        let mut unindexed = self.unindexed.lock();
+        if unindexed.get(&info.id).is_some_and(|one| (&one.info, &one.texts) != (&info, &texts))
+            && let Some(one) = Arc::make_mut(&mut *unindexed).get_mut(&info.id)
+        {
+            (one.info, one.texts) = (info, texts);
+        }
+    }
+
+    /// Notes that the first attempt to index a repository failed.
+    pub(crate) fn note_failed(&self, id: RepositoryId) {
+        let mut unindexed = self.unindexed.lock();
+        if unindexed.get(&id).is_some_and(|one| one.why == NotInIndex::Waiting)
+            && let Some(one) = Arc::make_mut(&mut *unindexed).get_mut(&id)
+        {
+            one.why = NotInIndex::Failed;
+        }
+    }
+
+    pub(crate) fn forget_unindexed(&self, id: RepositoryId) {
+        let mut unindexed = self.unindexed.lock();
+        if unindexed.contains_key(&id) {
+            Arc::make_mut(&mut *unindexed).remove(&id);
+        }
+    }
+
+    fn retain_unindexed(&self, keep: impl Fn(&RepositoryId) -> bool) {
+        let mut unindexed = self.unindexed.lock();
+        if !unindexed.keys().all(&keep) {
+            Arc::make_mut(&mut *unindexed).retain(|id, _| keep(id));
+        }
+    }
+
+    pub(crate) fn unindexed(&self) -> Unindexed {
+        self.unindexed.lock().clone()
+    }
+
+    pub(crate) fn is_unindexed(&self, id: RepositoryId) -> bool {
+        self.unindexed.lock().contains_key(&id)
+    }
+
+    /// A repository that was never indexed is not outdated, even if the index `differs`.
+    pub(crate) fn set_outdated(&self, repository: &Repository, differs: bool) {
+        if differs && repository.indexed_at.is_some() {
+            self.outdated.lock().insert(repository.id, repository.name.clone());
+        } else {
+            self.clear_outdated(repository.id);
+        }
+    }
+
+    pub(crate) fn clear_outdated(&self, id: RepositoryId) {
+        self.outdated.lock().remove(&id);
+    }
+
+    pub(crate) fn is_outdated(&self, id: RepositoryId) -> bool {
+        self.outdated.lock().contains_key(&id)
+    }
+
+    pub(crate) fn outdated_names(&self, shards: &[u32], visible: &Visible) -> Vec<String> {
+        let outdated = self.outdated.lock();
+        let is_requested =
+            |id: &RepositoryId| shards.contains(&self.index.number_of(*id)) && visible.contains(id);
+        let mut names: Vec<String> = outdated
+            .iter()
+            .filter(|(id, _)| is_requested(id))
+            .map(|(_, name)| name.clone())
+            .collect();
+        names.sort_unstable();
+        names
+    }
+
+    /// Drops all of a shard's unindexed and outdated entries but the given ones.
+    pub(crate) fn retain_in_shard(
+        &self,
+        shard: u32,
+        unindexed: &HashSet<RepositoryId>,
+        outdated: &HashSet<RepositoryId>,
+    ) {
+        let is_other = |id: &RepositoryId| self.index.number_of(*id) != shard;
+        self.retain_unindexed(|id| is_other(id) || unindexed.contains(id));
+        self.outdated.lock().retain(|id, _| is_other(id) || outdated.contains(id));
+    }
+
+    pub(crate) fn forget_shard(&self, shard: u32) {
+        for ids in self.visible.write().values_mut() {
+            Arc::make_mut(ids).retain(|id| self.index.number_of(*id) != shard);
+        }
+        self.retain_in_shard(shard, &HashSet::new(), &HashSet::new());
+    }
+}
+
+/// Shows or hides a repository in searches. Returns whether that changed anything.
+fn change_visible(
+    visible: &mut ByTenant,
+    tenant: &str,
+    (id, is_visible): (RepositoryId, bool),
+) -> bool {
+    let ids = visible.entry(tenant.to_owned()).or_default();
+    // Running searches share the set, so `make_mut` copies it. Avoid that if nothing changes.
+    let changes = ids.contains(&id) != is_visible;
+    if changes {
+        let ids = Arc::make_mut(ids);
+        _ = if is_visible { ids.insert(id) } else { ids.remove(&id) };
+    }
+    changes
+}

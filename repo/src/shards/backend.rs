@@ -1,0 +1,87 @@
+//! The interface between the lifecycle of shards and their indexes.
+
+use std::path::PathBuf;
+
+use super::{ShardHandle, ShardPaths};
+use crate::ManagerError;
+use crate::catalog::{CatalogError, Fence};
+use crate::cold_storage::ColdManifest;
+
+pub type Exchange = Box<dyn FnOnce() -> Result<(), ManagerError> + Send>;
+
+/// A step in a shard's lifecycle, for observers such as the simulation.
+#[derive(Clone, Copy, Debug)]
+pub enum ShardEvent<'a> {
+    /// Cold storage is asked for the content of a shard. The answer must include every earlier
+    /// upload under an epoch up to `due`.
+    Asks {
+        due: u64,
+    },
+    FencedOff,
+    Uploaded(&'a ColdManifest),
+    /// The copy has everything that the last request to cold storage returned.
+    IsCurrent,
+}
+
+/// The indexes of a node's shards, and the catalog that records who owns them.
+pub trait ShardBackend: Send + Sync + 'static {
+    fn places(&self, shard: u32) -> ShardPaths;
+
+    fn is_stopping(&self) -> bool;
+
+    fn raise_epoch(&self, fence: Fence) -> impl Future<Output = Result<(), CatalogError>> + Send;
+
+    /// Returns the generation of a shard's index, or `None` while it is closed.
+    fn generation(&self, shard: u32) -> Option<u64>;
+
+    /// Opens a shard from its folder, unless it is open.
+    fn open(&self, shard: u32) -> impl Future<Output = Result<(), ManagerError>> + Send;
+
+    /// Exchanges the content of a shard's folder and opens it. Running searches continue with the
+    /// old content.
+    fn replace(
+        &self,
+        shard: u32,
+        exchange: Exchange,
+    ) -> impl Future<Output = Result<(), ManagerError>> + Send;
+
+    /// Puts the files of an open shard's last commit into the folder `into`, and returns its
+    /// generation.
+    fn export(
+        &self,
+        shard: u32,
+        into: PathBuf,
+    ) -> impl Future<Output = Result<u64, ManagerError>> + Send;
+
+    /// Hides a shard from searches, and closes it.
+    fn close(&self, shard: u32) -> impl Future<Output = Result<(), ManagerError>> + Send;
+
+    /// Waits until nothing writes a shard. No new writes begin, as the shard is not served.
+    fn stop_writing(&self, shard: u32) -> impl Future<Output = ()> + Send;
+
+    /// Reconciles a shard that was taken over with the catalog. `lost` are files that cold storage
+    /// no longer has.
+    fn reconcile(
+        &self,
+        fence: Fence,
+        lost: Vec<String>,
+    ) -> impl Future<Output = Result<(), ManagerError>> + Send;
+
+    fn show_copy(
+        &self,
+        held: &ShardHandle,
+    ) -> impl Future<Output = Result<(), ManagerError>> + Send;
+
+    fn show_newer(
+        &self,
+        held: &ShardHandle,
+    ) -> impl Future<Output = Result<(), ManagerError>> + Send;
+
+    /// Starts pending work on a shard, as it is served from now on.
+    fn serves(&self, held: &ShardHandle);
+
+    /// Stops all writes to a shard that is no longer served here.
+    fn fenced(&self, shard: u32, error: &ManagerError);
+
+    fn notice(&self, _held: &ShardHandle, _what: ShardEvent<'_>) {}
+}

@@ -1,0 +1,280 @@
+//! Prepares a shard's folder for a takeover: keeps the local files, restores them from cold
+//! storage, or empties it.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use aeterna_index::MANIFEST_FILE;
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::backend::ShardBackend;
+use super::mistakes::{Mistake, is_made};
+use super::registry::ShardSource;
+use crate::ManagerError;
+use crate::blocking;
+use crate::cold_storage::{
+    ColdError, ColdManifest, ColdProgress, ColdStorage, Position, empty_folder, sync_files,
+    sync_folder,
+};
+use crate::git::write_durably;
+
+/// Limit of uploads that are tried, newest first, before a shard starts empty.
+const MAX_RESTORE_ATTEMPTS: usize = 5;
+
+/// The origin of a shard's folder. It is stored in a file beside the folder, as the index removes
+/// unknown files inside.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Origin {
+    cluster: Uuid,
+    /// Upload that the folder was equal to, and may have changed since; `None` if it started empty.
+    uploaded: Option<Position>,
+}
+
+pub(crate) struct PreparedFolder {
+    pub(crate) source: ShardSource,
+    pub(crate) bytes: u64,
+    /// Upload that the folder is based on. In other uploads, the same file names may stand for
+    /// other files.
+    pub(crate) content: Option<ColdManifest>,
+    /// Whether the folder survives a crash of the machine. If not, [`make_durable`] must run before
+    /// anything builds on it.
+    pub(crate) is_durable: bool,
+    pub(crate) lost: Vec<String>,
+}
+
+impl PreparedFolder {
+    pub(crate) fn local(content: Option<ColdManifest>) -> Self {
+        let source = ShardSource::Local;
+        Self { source, bytes: 0, content, is_durable: true, lost: Vec::new() }
+    }
+}
+
+pub struct ShardPaths {
+    pub(crate) index: PathBuf,
+    pub folder: PathBuf,
+    origin: PathBuf,
+    pub(crate) restoring: PathBuf,
+    replaced: PathBuf,
+    pub(crate) exported: PathBuf,
+    /// File that records which parts of large files were uploaded.
+    pub(crate) uploading: PathBuf,
+}
+
+impl ShardPaths {
+    /// Returns the paths of a shard whose index is in `folder`; all others are beside it, in
+    /// `index`.
+    pub fn new(index: PathBuf, folder: PathBuf, shard: u32) -> Self {
+        let beside = |what: &str| index.join(format!("{shard:04}.{what}"));
+        Self {
+            folder,
+            origin: beside("origin"),
+            restoring: beside("restoring"),
+            replaced: beside("replaced"),
+            exported: beside("exported"),
+            uploading: beside("uploading"),
+            index,
+        }
+    }
+
+    /// Records that the folder is based on an upload.
+    pub(crate) fn write_origin(
+        &self,
+        cluster: Uuid,
+        content: Option<&ColdManifest>,
+    ) -> Result<(), ManagerError> {
+        let origin = Origin { cluster, uploaded: content.map(|content| content.origin) };
+        let text = serde_json::to_vec(&origin)
+            .map_err(|error| ManagerError::Internal(error.to_string()))?;
+        Ok(write_durably(&self.origin, &text)?)
+    }
+
+    /// Returns the origin of the folder; `None` if it belongs to another cluster, or if restored
+    /// files may not have become durable.
+    fn origin_of(&self, cluster: Uuid) -> Option<Origin> {
+        // An unreadable file counts as missing.
+        let origin: Origin = serde_json::from_slice(&fs::read(&self.origin).ok()?).ok()?;
+        (origin.cluster == cluster).then_some(origin)
+    }
+
+    pub(crate) fn is_current(&self, cluster: Uuid, content: Option<&ColdManifest>) -> bool {
+        if is_made(Mistake::OldDiskTrusted) {
+            return fs::metadata(self.folder.join(MANIFEST_FILE)).is_ok();
+        }
+        let Some(origin) = self.origin_of(cluster) else { return false };
+        if fs::metadata(self.folder.join(MANIFEST_FILE)).is_err() {
+            return false;
+        }
+        if origin.uploaded == content.map(|content| content.origin) {
+            return true;
+        }
+        // The node may have crashed between an upload and writing the origin.
+        content.is_some_and(|content| self.is_same(content))
+    }
+
+    pub(crate) fn is_copy(&self, cluster: Uuid, content: &ColdManifest) -> bool {
+        self.origin_of(cluster).is_some() && self.is_same(content)
+    }
+
+    fn is_same(&self, content: &ColdManifest) -> bool {
+        let there = content.files.as_ref().and_then(|files| files.get(MANIFEST_FILE));
+        there.is_some_and(|there| there.is_at(&self.folder.join(MANIFEST_FILE)))
+    }
+
+    /// Replaces the folder by the restored one while the shard is open. Running searches continue
+    /// with the old files. After a crash in between, the folder has no origin.
+    pub(crate) fn exchange(
+        &self,
+        cluster: Uuid,
+        content: &ColdManifest,
+    ) -> Result<(), ManagerError> {
+        sync_files(content, &self.restoring)?;
+        remove_origin(&self.origin)?;
+        remove_folder(&self.replaced)?;
+        match fs::rename(&self.folder, &self.replaced) {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                return Err(ColdError::io("cannot rename", &self.folder)(error).into());
+            }
+            _ => {}
+        }
+        fs::rename(&self.restoring, &self.folder)
+            .map_err(ColdError::io("cannot rename", &self.restoring))?;
+        sync_folder(&self.index)?;
+        remove_folder(&self.replaced)?;
+        self.write_origin(cluster, Some(content))
+    }
+
+    pub(crate) fn clear(&self) -> Result<(), ColdError> {
+        remove_origin(&self.origin)?;
+        empty_folder(&self.folder)?;
+        sync_folder(&self.index)
+    }
+
+    /// Replaces the folder by the restored one. Until it gets an origin, it is restored again after
+    /// a crash.
+    fn install(&self) -> Result<(), ColdError> {
+        self.clear()?;
+        fs::remove_dir(&self.folder).map_err(ColdError::io("cannot remove", &self.folder))?;
+        fs::rename(&self.restoring, &self.folder)
+            .map_err(ColdError::io("cannot rename", &self.restoring))?;
+        sync_folder(&self.index)
+    }
+}
+
+/// Prepares the folder of a closed shard: keeps it if it is current, and otherwise restores or
+/// empties it.
+pub(crate) async fn prepare(
+    backend: &impl ShardBackend,
+    cold: &ColdStorage,
+    cluster: Uuid,
+    (shard, content): (u32, Option<ColdManifest>),
+    progress: ColdProgress,
+) -> Result<PreparedFolder, ManagerError> {
+    let places = backend.places(shard);
+    let known = content.clone();
+    let (places, is_current) = blocking::run("look-at-shard", move || {
+        let is_current = places.is_current(cluster, known.as_ref());
+        Ok((places, is_current))
+    })
+    .await?;
+    let prepared = if is_current {
+        PreparedFolder::local(content)
+    } else {
+        fetch(cold, &places, (shard, content), progress).await?
+    };
+    blocking::run("install-shard", move || {
+        match prepared.source {
+            ShardSource::Local => {}
+            ShardSource::ColdStorage => places.install()?,
+            ShardSource::Empty => {
+                remove_folder(&places.restoring)?;
+                places.clear()?;
+            }
+        }
+        // Restored files get their origin once they are durable.
+        if prepared.is_durable {
+            places.write_origin(cluster, prepared.content.as_ref())?;
+        }
+        Ok(prepared)
+    })
+    .await
+}
+
+/// Makes restored files durable, and records their origin.
+pub(crate) async fn make_durable(
+    backend: &impl ShardBackend,
+    cluster: Uuid,
+    (shard, content): (u32, &ColdManifest),
+) -> Result<(), ManagerError> {
+    let (places, restored) = (backend.places(shard), content.clone());
+    let places = blocking::run("sync-shard", move || {
+        crate::failpoint!("sync-shard");
+        sync_files(&restored, &places.folder)?;
+        Ok(places)
+    })
+    .await?;
+    // Not in the blocking thread: it continues after its caller was cancelled, and the folder may
+    // have other content by then.
+    places.write_origin(cluster, Some(content))
+}
+
+/// Fetches the newest content that is usable. Without the shard's manifest, the other files are
+/// useless.
+async fn fetch(
+    cold: &ColdStorage,
+    places: &ShardPaths,
+    (shard, mut content): (u32, Option<ColdManifest>),
+    progress: ColdProgress,
+) -> Result<PreparedFolder, ManagerError> {
+    let mut lost = Vec::new();
+    for _ in 0..MAX_RESTORE_ATTEMPTS {
+        let Some(found) = content else { break };
+        empty_folder(&places.restoring)?;
+        let missing = cold.restore_available(&found, &places.restoring, progress.clone()).await?;
+        let is_of_use = !missing.iter().any(|key| is_manifest(&found, key));
+        lost.extend(missing);
+        if is_of_use {
+            let (source, bytes) = (ShardSource::ColdStorage, found.bytes());
+            let content = Some(found);
+            return Ok(PreparedFolder { source, bytes, content, is_durable: false, lost });
+        }
+        // Uploads above the origin are copies of the same content.
+        content = cold.newest_below(shard, found.origin).await?;
+    }
+    let source = ShardSource::Empty;
+    Ok(PreparedFolder { source, bytes: 0, content: None, is_durable: true, lost })
+}
+
+pub(crate) fn is_manifest(content: &ColdManifest, key: &str) -> bool {
+    content.files().any(|(name, file)| name == MANIFEST_FILE && file.key == key)
+}
+
+fn remove_origin(origin: &Path) -> Result<(), ColdError> {
+    match fs::remove_file(origin) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(ColdError::io("cannot remove", origin)(error))
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(crate) fn remove_folder(folder: &Path) -> Result<(), ColdError> {
+    match fs::remove_dir_all(folder) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(ColdError::io("cannot remove", folder)(error))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Removes folders that a killed process left beside the shards.
+pub(crate) fn remove_leftovers(index: &Path) -> Result<(), ColdError> {
+    for entry in fs::read_dir(index).map_err(ColdError::io("cannot list", index))? {
+        let path = entry.map_err(ColdError::io("cannot list", index))?.path();
+        let extension = path.extension().and_then(|extension| extension.to_str());
+        if matches!(extension, Some("restoring" | "exported" | "replaced")) {
+            remove_folder(&path)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,269 @@
+//! Takes over, copies, hands over and releases a shard.
+
+use std::sync::Arc;
+
+use aeterna_index::IndexError;
+use tokio::time::Instant;
+
+use super::backend::{ShardBackend, ShardEvent};
+use super::mistakes::{Mistake, is_made};
+use super::registry::{Activated, ShardHandle, ShardSource, ShardState, Shards};
+use super::{copies, folder, uploads};
+use crate::catalog::Fence;
+use crate::cold_storage::ColdProgress;
+use crate::{ManagerError, spans};
+
+/// Takes a shard over under an epoch: fences former owners, restores the content unless it is here,
+/// opens the shard, reconciles it with the catalog, and serves it. A shard that is already served
+/// under this epoch stays as it is. If the catalog does not answer, the shard is a copy until it is
+/// activated again ([`Activated::awaits_catalog`]).
+///
+/// # Errors
+/// [`ManagerError::is_fenced`] is true if a later epoch is known. After any other error, activation
+/// may be tried again.
+pub async fn activate(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    (shard, epoch): (u32, u64),
+    progress: ColdProgress,
+) -> Result<Activated, ManagerError> {
+    let started = Instant::now();
+    let lock = shards.shard_lock(shard);
+    let _guard = lock.lock().await;
+    let before = shards.held(shard);
+    if let Some(held) = &before {
+        if held.epoch > epoch {
+            return Err(ManagerError::StaleEpoch { shard, asked: epoch, held: held.epoch });
+        }
+        if held.epoch == epoch && held.is_searched() {
+            if !held.is_serving() {
+                serve(backend, shards, held);
+            }
+            return Ok(Activated::unchanged());
+        }
+        if !held.is_replica() {
+            release_locked(backend, shards, shard, false).await?;
+        }
+    }
+    // A copy is searched until this node serves the shard as its owner.
+    let copy = before.filter(|held| held.is_replica());
+    let restoring = ShardState::Restoring { done: 0, total: 0 };
+    let held = Arc::new(match &copy {
+        Some(copy) => copy.under(epoch, restoring),
+        None => ShardHandle::new(shard, epoch),
+    });
+    shards.hold(held.clone());
+    let copied_under = copy.map_or(epoch, |copy| copy.epoch);
+    let taken_over = take_over(backend, shards, &held, progress).await;
+    let is_done = taken_over.as_ref().is_ok_and(|activated| !activated.awaits_catalog);
+    if !is_done && held.copy_state().is_some() {
+        *held.fence.lock().await = None;
+        shards.hold(Arc::new(held.under(copied_under, ShardState::Replica)));
+    }
+    match taken_over {
+        Ok(activated) => {
+            let seconds = started.elapsed().as_secs_f64();
+            let Activated { source, bytes, awaits_catalog, .. } = activated;
+            // A shard that waits for the catalog is activated again and again, so this is logged
+            // only after a fetch.
+            if is_done || bytes > 0 {
+                tracing::info!(
+                    shard,
+                    epoch,
+                    ?source,
+                    bytes,
+                    seconds,
+                    awaits_catalog,
+                    "shard taken over"
+                );
+            }
+            Ok(Activated { seconds, ..activated })
+        }
+        Err(error) => {
+            tracing::warn!(shard, epoch, %error, "the shard could not be taken over");
+            spans::failed(&tracing::Span::current(), &error);
+            if held.copy_state().is_none() {
+                held.set_state(ShardState::Failed { error: error.to_string() });
+                backend.close(shard).await?;
+            }
+            Err(error)
+        }
+    }
+}
+
+async fn take_over(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    held: &Arc<ShardHandle>,
+    progress: ColdProgress,
+) -> Result<Activated, ManagerError> {
+    let (shard, epoch) = (held.shard, held.epoch);
+    let fence = Fence { shard, epoch };
+    if shards.ask_catalog(backend.raise_epoch(fence)).await?.is_none() {
+        return serve_as_copy(backend, shards, held, progress).await;
+    }
+    shards.check_claim().await?;
+    let config = &shards.config;
+    backend.notice(held, ShardEvent::Asks { due: u64::MAX });
+    let mut cold_fence = config.cold.fence(shard, epoch).await?;
+    backend.notice(held, ShardEvent::FencedOff);
+    let handle = held.clone();
+    let progress: ColdProgress = Arc::new(move |done, total| {
+        handle.set_state(match is_made(Mistake::ServedBeforeWhole) {
+            true => ShardState::Serving,
+            false => ShardState::Restoring { done, total },
+        });
+        progress(done, total);
+    });
+    let content = cold_fence.content.take();
+    let prepared = match held.copy_state() {
+        Some(_) => copies::catch_up(backend, shards, held, content, progress).await?,
+        None => {
+            let content = (shard, content);
+            folder::prepare(backend, &config.cold, config.cluster, content, progress).await?
+        }
+    };
+    crate::failpoint!("shard-restored");
+    backend.open(shard).await?;
+    // The local index may have changed since it was uploaded.
+    let uploaded = prepared.content.as_ref().map(|content| content.generation);
+    held.set_uploaded(uploaded.filter(|_| prepared.lost.is_empty()));
+    cold_fence.content = prepared.content.clone();
+    cold_fence.keep_parts_in(backend.places(shard).uploading);
+    held.set_unsynced(prepared.content.clone().filter(|_| !prepared.is_durable));
+    *held.fence.lock().await = Some(cold_fence);
+    backend.reconcile(fence, prepared.lost.clone()).await?;
+    // The shard is served before it stops being a copy, so that searches always find it.
+    serve(backend, shards, held);
+    held.set_copy_state(None);
+    let folder::PreparedFolder { source, bytes, lost, .. } = prepared;
+    Ok(Activated { source, bytes, lost, ..Activated::unchanged() })
+}
+
+/// Serves a shard as a copy of cold storage while the catalog does not answer.
+async fn serve_as_copy(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    held: &Arc<ShardHandle>,
+    progress: ColdProgress,
+) -> Result<Activated, ManagerError> {
+    let bytes = match held.copy_state() {
+        Some(_) => 0,
+        None => copies::copy(backend, shards, held, true, progress).await?,
+    };
+    let source = if bytes > 0 { ShardSource::ColdStorage } else { ShardSource::Local };
+    Ok(Activated { source, bytes, awaits_catalog: true, ..Activated::unchanged() })
+}
+
+/// Makes a copy of a shard that another node owns under an epoch, from cold storage. The copy is
+/// searched but not written. An existing copy follows the new epoch from now on.
+///
+/// # Errors
+/// [`ManagerError::StaleEpoch`] if a later epoch is known. If copying fails, the shard is not held.
+pub async fn replicate(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    (shard, epoch): (u32, u64),
+    progress: ColdProgress,
+) -> Result<(), ManagerError> {
+    let lock = shards.shard_lock(shard);
+    let _guard = lock.lock().await;
+    if let Some(held) = shards.held(shard) {
+        if held.epoch > epoch {
+            return Err(ManagerError::StaleEpoch { shard, asked: epoch, held: held.epoch });
+        }
+        if held.is_replica() {
+            shards.hold(Arc::new(held.under(epoch, ShardState::Replica)));
+            return Ok(());
+        }
+        release_locked(backend, shards, shard, false).await?;
+    }
+    let held = Arc::new(ShardHandle::new(shard, epoch));
+    shards.hold(held.clone());
+    if let Err(error) = copies::copy(backend, shards, &held, false, progress).await {
+        tracing::warn!(shard, epoch, %error, "the shard could not be copied");
+        held.set_state(ShardState::Releasing);
+        backend.close(shard).await?;
+        shards.forget(shard);
+        return Err(error);
+    }
+    held.set_state(ShardState::Replica);
+    tracing::info!(shard, epoch, "shard copied");
+    Ok(())
+}
+
+fn serve(backend: &impl ShardBackend, shards: &Shards, held: &ShardHandle) {
+    held.set_state(ShardState::Serving);
+    backend.serves(held);
+    shards.upload.notify_one();
+}
+
+/// Stops writing a shard and uploads the rest of it, so that another node can take it over.
+/// Searches continue until the shard is released. If it is activated again under the same epoch, it
+/// is served as before.
+///
+/// # Errors
+/// If the upload fails, the shard is served as before.
+pub async fn hand_over(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    shard: u32,
+) -> Result<(), ManagerError> {
+    let lock = shards.shard_lock(shard);
+    let _guard = lock.lock().await;
+    let held = shards.held(shard).ok_or(IndexError::NotHeld { shard })?;
+    if !held.is_serving() {
+        return match held.is_searched() {
+            true => Ok(()),
+            false => Err(IndexError::NotHeld { shard }.into()),
+        };
+    }
+    held.set_state(ShardState::HandedOver);
+    backend.stop_writing(shard).await;
+    let uploaded = uploads::upload_one(backend, shards, &held).await;
+    if uploaded.is_err() && held.is_searched() {
+        serve(backend, shards, &held);
+    }
+    uploaded.map(drop)
+}
+
+/// Releases a shard: stops its writers, uploads what cold storage lacks if `upload` is set, and
+/// closes it. A failed upload is only logged. Does nothing if the shard is not held.
+pub async fn release(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    shard: u32,
+    upload: bool,
+) -> Result<(), ManagerError> {
+    if let Some(held) = shards.held(shard) {
+        held.stop.notify_one();
+    }
+    let lock = shards.shard_lock(shard);
+    let _guard = lock.lock().await;
+    release_locked(backend, shards, shard, upload).await
+}
+
+/// Like [`release`]. The caller must hold the shard's lock.
+async fn release_locked(
+    backend: &impl ShardBackend,
+    shards: &Shards,
+    shard: u32,
+    upload: bool,
+) -> Result<(), ManagerError> {
+    let Some(held) = shards.held(shard) else { return Ok(()) };
+    let served = held.is_serving();
+    held.set_state(ShardState::Releasing);
+    backend.stop_writing(shard).await;
+    if upload
+        && served
+        && let Err(error) = uploads::upload_one(backend, shards, &held).await
+    {
+        tracing::warn!(shard, %error, "shard released before its last upload");
+    }
+    held.end();
+    backend.close(shard).await?;
+    // Waits for an upload that is being cancelled, as it holds the fence.
+    *held.fence.lock().await = None;
+    shards.forget(shard);
+    Ok(())
+}

@@ -1,0 +1,389 @@
+//! Shards that a node of a cluster holds, and their states.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use serde::Serialize;
+use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
+// Tokio's clock, which the simulation controls.
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::copies::{CopyState, CopyStatus};
+use crate::ManagerError;
+use crate::catalog::CatalogError;
+use crate::cold_storage::{ColdError, ColdManifest, ShardFence};
+use crate::config::ClusterShards;
+
+const NEVER_UPLOADED: u64 = u64::MAX;
+/// Time that the catalog has to answer before a shard is searched without it.
+const CATALOG_TIMEOUT: Duration = Duration::from_secs(4);
+/// Equals the timeout, so that only one caller at a time waits for an unavailable catalog.
+const CATALOG_RETRY_DELAY: Duration = CATALOG_TIMEOUT;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "state", rename_all = "lowercase")]
+pub enum ShardState {
+    /// The shard is being taken over: fenced, fetched from cold storage if necessary, and opened.
+    Restoring {
+        done: u64,
+        /// Bytes to fetch; 0 until the number is known.
+        total: u64,
+    },
+    /// The shard is searched, indexed and uploaded.
+    Serving,
+    /// The shard is searched but not indexed. Another node is to own it, and cold storage has all
+    /// of it.
+    HandedOver,
+    /// The shard is a copy, which is searched and follows uploads. Its owner is another node, or
+    /// this one once the catalog answers.
+    Replica,
+    /// The shard is being released: writers are stopped, and what cold storage lacks is uploaded.
+    Releasing,
+    /// The shard is not served. It may be activated again, or released.
+    Failed { error: String },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ShardStatus {
+    pub shard: u32,
+    pub epoch: u64,
+    #[serde(flatten)]
+    pub state: ShardState,
+    /// Size of its index on this node's disk.
+    pub bytes: u64,
+    pub generation: u64,
+    /// Generation that cold storage has; `None` if it has nothing of the shard.
+    pub uploaded_generation: Option<u64>,
+    /// Milliseconds for which cold storage has lacked a commit; `None` if it has everything.
+    pub upload_waits_ms: Option<u64>,
+    pub upload_error: Option<String>,
+    /// State of a copy, also while this node becomes its owner.
+    pub following: Option<CopyStatus>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SearchedCopy {
+    /// Epoch of the owner that it follows.
+    pub epoch: u64,
+    /// Time since the copy was last known to have everything that its owner has uploaded.
+    pub behind: Duration,
+    /// Whether that is longer than [`ClusterShards::stale_after`].
+    pub is_stale: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ShardSource {
+    Local,
+    ColdStorage,
+    /// Nothing: the shard is new, or its repositories are indexed again.
+    Empty,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Activated {
+    pub source: ShardSource,
+    pub bytes: u64,
+    pub seconds: f64,
+    /// Files that cold storage has lost. The repositories in them are indexed again.
+    pub lost: Vec<String>,
+    /// Whether the catalog did not answer, so that ownership could not be claimed. The shard is
+    /// then a copy ([`ShardState::Replica`]) until it is activated again and the catalog answers.
+    pub awaits_catalog: bool,
+}
+
+impl Activated {
+    pub(crate) fn unchanged() -> Self {
+        let (source, lost, awaits_catalog) = (ShardSource::Local, Vec::new(), false);
+        Self { source, bytes: 0, seconds: 0.0, lost, awaits_catalog }
+    }
+}
+
+/// A shard that this node holds or is taking over.
+pub struct ShardHandle {
+    pub shard: u32,
+    /// Epoch under which it is held; for a copy, that of its owner.
+    pub epoch: u64,
+    state: Mutex<ShardState>,
+    uploaded: AtomicU64,
+    /// Time since which cold storage lacks a commit.
+    ahead_since: Mutex<Option<Instant>>,
+    unsynced: Mutex<Option<ColdManifest>>,
+    failing: Mutex<Option<UploadFailure>>,
+    /// Fence for uploads, which is locked during each upload.
+    pub(crate) fence: AsyncMutex<Option<ShardFence>>,
+    ended: watch::Sender<bool>,
+    collected: Mutex<Instant>,
+    /// State of a copy, kept while this node becomes the owner.
+    copied: Mutex<Option<CopyState>>,
+    /// Cancels a running poll.
+    pub(crate) stop: Notify,
+}
+
+struct UploadFailure {
+    error: String,
+    wait: Duration,
+    again: Instant,
+}
+
+impl ShardHandle {
+    pub(crate) fn new(shard: u32, epoch: u64) -> Self {
+        Self {
+            shard,
+            epoch,
+            state: Mutex::new(ShardState::Restoring { done: 0, total: 0 }),
+            uploaded: AtomicU64::new(NEVER_UPLOADED),
+            ahead_since: Mutex::default(),
+            unsynced: Mutex::default(),
+            failing: Mutex::default(),
+            fence: AsyncMutex::default(),
+            ended: watch::Sender::new(false),
+            collected: Mutex::new(Instant::now()),
+            copied: Mutex::default(),
+            stop: Notify::new(),
+        }
+    }
+
+    /// Returns a handle with the same copy state, under another epoch.
+    pub(crate) fn under(&self, epoch: u64, state: ShardState) -> Self {
+        let held = Self::new(self.shard, epoch);
+        held.set_copy_state(self.copy_state());
+        held.set_state(state);
+        held
+    }
+
+    pub fn is_replica(&self) -> bool {
+        matches!(*self.state.lock(), ShardState::Replica)
+    }
+
+    pub(crate) fn copy_state(&self) -> Option<CopyState> {
+        self.copied.lock().clone()
+    }
+
+    pub(crate) fn with_copy_state<T>(&self, look: impl FnOnce(&CopyState) -> T) -> Option<T> {
+        self.copied.lock().as_ref().map(look)
+    }
+
+    pub(crate) fn set_copy_state(&self, copied: Option<CopyState>) {
+        *self.copied.lock() = copied;
+    }
+
+    /// Returns the lag of a copy, or `None` if it cannot be searched.
+    pub(crate) fn behind(&self) -> Option<Duration> {
+        let is_open =
+            matches!(*self.state.lock(), ShardState::Replica | ShardState::Restoring { .. });
+        self.copied.lock().as_ref().filter(|_| is_open).map(CopyState::behind)
+    }
+
+    pub fn is_serving(&self) -> bool {
+        matches!(*self.state.lock(), ShardState::Serving)
+    }
+
+    /// Returns whether searches may read it. Copies are found by [`Shards::searched_copy`].
+    pub fn is_searched(&self) -> bool {
+        matches!(*self.state.lock(), ShardState::Serving | ShardState::HandedOver)
+    }
+
+    pub fn state(&self) -> ShardState {
+        self.state.lock().clone()
+    }
+
+    pub(crate) fn set_state(&self, to: ShardState) {
+        *self.state.lock() = to;
+    }
+
+    pub(crate) fn uploaded(&self) -> Option<u64> {
+        Some(self.uploaded.load(Ordering::Acquire))
+            .filter(|generation| *generation != NEVER_UPLOADED)
+    }
+
+    pub(crate) fn set_ahead(&self, is_ahead: bool) {
+        let mut since = self.ahead_since.lock();
+        *since = is_ahead.then(|| since.unwrap_or_else(Instant::now));
+    }
+
+    pub(crate) fn upload_lag(&self) -> Option<Duration> {
+        self.ahead_since.lock().map(|since| since.elapsed())
+    }
+
+    pub(crate) fn set_uploaded(&self, generation: Option<u64>) {
+        self.uploaded.store(generation.unwrap_or(NEVER_UPLOADED), Ordering::Release);
+        *self.failing.lock() = None;
+    }
+
+    /// Returns restored content that must become durable before anything is uploaded, because a
+    /// manifest states that this disk has everything that it builds on.
+    pub(crate) fn unsynced(&self) -> Option<ColdManifest> {
+        self.unsynced.lock().clone()
+    }
+
+    pub(crate) fn is_unsynced(&self) -> bool {
+        self.unsynced.lock().is_some()
+    }
+
+    pub(crate) fn set_unsynced(&self, content: Option<ColdManifest>) {
+        *self.unsynced.lock() = content;
+    }
+
+    /// Records why an upload failed, and doubles the wait before the next one.
+    pub(crate) fn upload_failed(&self, error: String, config: &ClusterShards) {
+        let mut failing = self.failing.lock();
+        let wait = failing
+            .as_ref()
+            .map_or(config.upload_retry, |failing| failing.wait * 2)
+            .min(config.upload_retry_longest);
+        *failing = Some(UploadFailure { error, wait, again: Instant::now() + wait });
+    }
+
+    pub(crate) fn is_upload_delayed(&self) -> bool {
+        self.failing.lock().as_ref().is_some_and(|failing| failing.again > Instant::now())
+    }
+
+    /// Cancels running uploads.
+    pub(crate) fn end(&self) {
+        self.ended.send_replace(true);
+    }
+
+    pub(crate) async fn ended(&self) {
+        // This cannot fail, as the sender lives as long as `self`.
+        let _ = self.ended.subscribe().wait_for(|ended| *ended).await;
+    }
+
+    /// Returns whether `every` has passed since the last garbage collection, and if so restarts the
+    /// interval.
+    pub(crate) fn begin_collection_if_due(&self, every: Duration) -> bool {
+        let mut collected = self.collected.lock();
+        let is_due = collected.elapsed() >= every;
+        if is_due {
+            *collected = Instant::now();
+        }
+        is_due
+    }
+
+    pub(crate) fn upload_error(&self) -> Option<String> {
+        self.failing.lock().as_ref().map(|failing| failing.error.clone())
+    }
+}
+
+pub struct Shards {
+    pub config: ClusterShards,
+    held: Mutex<BTreeMap<u32, Arc<ShardHandle>>>,
+    is_claim_checked: AtomicBool,
+    /// Held while a shard is activated, copied, handed over or released.
+    shard_locks: Mutex<HashMap<u32, Arc<AsyncMutex<()>>>>,
+    pub upload: Notify,
+    pub(crate) follow: Notify,
+    /// Time until which the catalog is not asked again, after it has not answered.
+    catalog_retry_at: Mutex<Option<Instant>>,
+}
+
+impl Shards {
+    pub fn new(config: ClusterShards) -> Self {
+        let (held, shard_locks, is_claim_checked) = Default::default();
+        let (upload, follow, catalog_retry_at) = Default::default();
+        Self { config, held, is_claim_checked, shard_locks, upload, follow, catalog_retry_at }
+    }
+
+    /// Returns the epoch under which searches may read a shard here, or `None` if they may not.
+    pub fn searches(&self, shard: u32) -> Option<u64> {
+        let held = self.held(shard)?;
+        held.is_searched().then_some(held.epoch)
+    }
+
+    /// Returns the epoch under which a shard is served here, or `None` if it is not.
+    pub fn serves(&self, shard: u32) -> Option<u64> {
+        let held = self.held(shard)?;
+        held.is_serving().then_some(held.epoch)
+    }
+
+    /// Returns the copy of a shard that may be searched here, also while this node becomes its
+    /// owner.
+    pub fn searched_copy(&self, shard: u32) -> Option<SearchedCopy> {
+        let held = self.held(shard)?;
+        let behind = held.behind()?;
+        Some(SearchedCopy { epoch: held.epoch, behind, is_stale: behind > self.config.stale_after })
+    }
+
+    /// Returns whether any shard is being uploaded, taken over or released.
+    pub fn is_uploading(&self) -> bool {
+        self.all_held().iter().any(|held| held.fence.try_lock().is_err())
+    }
+
+    /// Stops serving a shard that another node owns now. Returns whether the shard was held.
+    pub fn fail(&self, shard: u32, error: &ManagerError) -> bool {
+        let Some(held) = self.held(shard) else { return false };
+        tracing::warn!(shard, epoch = held.epoch, %error, "the shard is no longer served here");
+        held.set_state(ShardState::Failed { error: error.to_string() });
+        true
+    }
+
+    /// Runs a query that the caller can do without. Returns `None` if the catalog does not answer;
+    /// for a while, later callers get `None` at once.
+    pub(crate) async fn ask_catalog<T>(
+        &self,
+        question: impl Future<Output = Result<T, CatalogError>>,
+    ) -> Result<Option<T>, CatalogError> {
+        if !self.may_ask_catalog() {
+            return Ok(None);
+        }
+        let answer = tokio::time::timeout(CATALOG_TIMEOUT, question).await.ok();
+        // An error that the database returns is an answer, too.
+        let is_away = |error: &CatalogError| error.is_unavailable();
+        let answer = answer.filter(|answer| !answer.as_ref().is_err_and(is_away));
+        *self.catalog_retry_at.lock() =
+            answer.is_none().then(|| Instant::now() + CATALOG_RETRY_DELAY);
+        answer.transpose()
+    }
+
+    /// Whether a query timed out recently, or the first retry is still running.
+    pub(crate) fn is_catalog_unavailable(&self) -> bool {
+        self.catalog_retry_at.lock().is_some_and(|until| Instant::now() < until)
+    }
+
+    /// After the delay, only the first caller gets to retry.
+    fn may_ask_catalog(&self) -> bool {
+        let mut rests = self.catalog_retry_at.lock();
+        let now = Instant::now();
+        match *rests {
+            Some(until) if now < until => return false,
+            Some(_) => *rests = Some(now + CATALOG_RETRY_DELAY),
+            None => {}
+        }
+        true
+    }
+
+    /// Fails if cold storage belongs to another cluster, whose shards have the same numbers. This
+    /// is checked once, as the claim never changes.
+    pub(crate) async fn check_claim(&self) -> Result<(), ColdError> {
+        if !self.is_claim_checked.load(Ordering::Acquire) {
+            self.config.cold.check_claim(self.config.cluster).await?;
+            self.is_claim_checked.store(true, Ordering::Release);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn shard_lock(&self, shard: u32) -> Arc<AsyncMutex<()>> {
+        self.shard_locks.lock().entry(shard).or_default().clone()
+    }
+
+    pub fn held(&self, shard: u32) -> Option<Arc<ShardHandle>> {
+        self.held.lock().get(&shard).cloned()
+    }
+
+    pub fn all_held(&self) -> Vec<Arc<ShardHandle>> {
+        self.held.lock().values().cloned().collect()
+    }
+
+    pub(crate) fn hold(&self, held: Arc<ShardHandle>) {
+        self.held.lock().insert(held.shard, held);
+    }
+
+    pub(crate) fn forget(&self, shard: u32) {
+        self.held.lock().remove(&shard);
+    }
+}

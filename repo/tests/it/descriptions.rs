@@ -1,0 +1,144 @@
+//! Tests of applying descriptions from forges to repositories.
+
+use std::collections::{BTreeMap, HashSet};
+
+use aeterna_index::RepositoryId;
+use aeterna_repo::catalog::{
+    FetchedFacts, ForgeDescription, ForgeRepository, IndexedFacts, JobKind, NewConnection,
+    NewRepository, PartLayout,
+};
+use uuid::Uuid;
+
+use crate::catalog::{Databases, inserted, new};
+
+fn connected(topics: &[&str]) -> ForgeRepository {
+    ForgeRepository {
+        forge_id: "7".to_owned(),
+        name: "acme/app".to_owned(),
+        url: "https://git.example/acme/app".to_owned(),
+        public: true,
+        fork: false,
+        archived: false,
+        topics: topics.iter().map(|topic| (*topic).to_owned()).collect(),
+        description: "Sells bicycles".to_owned(),
+        pushed: String::new(),
+        wanted: true,
+        readers: None,
+        issue_readers: None,
+    }
+}
+
+fn described(from: &ForgeRepository) -> ForgeDescription {
+    ForgeDescription {
+        name: from.name.clone(),
+        url: from.url.clone(),
+        url_key: from.url.clone(),
+        public: from.public,
+        fork: from.fork,
+        archived: from.archived,
+        topics: from.topics.clone(),
+        description: from.description.clone(),
+    }
+}
+
+fn forge(by_forge: bool) -> NewConnection {
+    NewConnection {
+        tenant: "default".to_owned(),
+        kind: "gitea".to_owned(),
+        url: "https://git.example/acme".to_owned(),
+        server_path: "/".to_owned(),
+        filter: "{}".to_owned(),
+        by_forge,
+        created_by: "ann".to_owned(),
+    }
+}
+
+#[tokio::test]
+async fn forge_descriptions_apply_to_repositories_and_their_parts() {
+    let databases = Databases::new().await;
+    for catalog in databases.open().await {
+        let forge = catalog.connect(&forge(false)).await.unwrap().0.id;
+        let told = connected(&["cli", "web"]);
+        catalog.record_connected(forge, std::slice::from_ref(&told), true).await.unwrap();
+        let pending = catalog.pending_connected(None, 10).await.unwrap().remove(0);
+        assert_eq!(pending.connected, told);
+        let app = NewRepository { url_key: told.url.clone(), ..new(&told.name, &told.url) };
+        let id = app.id;
+        assert!(catalog.reserve(&pending, id).await.unwrap());
+        let repository = inserted(&catalog, &app).await.repository;
+        assert_eq!(
+            (&repository.topics, &repository.description),
+            (&told.topics, &told.description)
+        );
+        catalog.mark_applied(&pending, Some((id, true)), None).await.unwrap();
+        assert_eq!(catalog.pending_connected(None, 10).await.unwrap(), []);
+        let is_described = async || catalog.connected(forge).await.unwrap()["7"].is_described;
+        assert!(is_described().await);
+
+        // Nodes reload the readers of issues only if the default branch has changed.
+        catalog.set_issues(&pending, Some(RepositoryId(Uuid::now_v7()))).await.unwrap();
+        let main = Some("main".to_owned());
+        let fetched = FetchedFacts { default_branch: main, size_bytes: 1, license: None };
+        let fetch = async || {
+            catalog.set_fetched(id, &fetched).await.unwrap();
+            catalog.readers_version().await.unwrap().unwrap()
+        };
+        let before = catalog.readers_version().await.unwrap().unwrap();
+        let after = fetch().await;
+        assert_ne!(after, before);
+        assert_eq!(catalog.readers().await.unwrap().default_branches[&id], "main");
+        assert_eq!(fetch().await, after);
+
+        let part = RepositoryId(Uuid::now_v7());
+        let parts = PartLayout {
+            of: 2,
+            new: vec![(1, part, 1)],
+            done: HashSet::new(),
+            kind: JobKind::Sync,
+        };
+        let facts = IndexedFacts { revisions: BTreeMap::new(), document_count: 0 };
+        let request = catalog.jobs().await.unwrap()[0].request;
+        assert!(catalog.set_indexed(id, &facts, Some(&parts), request).await.unwrap());
+
+        // A node of an earlier version considers the repository updated.
+        let now = connected(&["api"]);
+        catalog.record_connected(forge, std::slice::from_ref(&now), false).await.unwrap();
+        assert!(!is_described().await);
+        assert!(catalog.describe(id, &described(&now)).await.unwrap());
+        assert!(!catalog.describe(id, &described(&now)).await.unwrap());
+        assert!(is_described().await);
+        for one in [id, part] {
+            let repository = catalog.record(one).await.unwrap().unwrap().repository;
+            assert_eq!(repository.topics, ["api"]);
+        }
+        // The owner of the other part has to update its index; the first part needs no fetch.
+        let jobs = catalog.jobs().await.unwrap().into_iter().map(|job| job.repository);
+        assert_eq!(jobs.collect::<Vec<_>>(), [part]);
+        let moved = ForgeRepository { name: "acme/shop".to_owned(), ..now };
+        assert!(catalog.describe(id, &described(&moved)).await.unwrap());
+        assert_eq!(catalog.jobs().await.unwrap().len(), 2);
+        assert_eq!(catalog.record(part).await.unwrap().unwrap().repository.name, "acme/shop");
+    }
+}
+
+#[tokio::test]
+async fn repository_changes_update_the_readers_version() {
+    let databases = Databases::new().await;
+    for catalog in databases.open().await {
+        let version = async || catalog.readers_version().await.unwrap();
+        // This repository has the highest id, so a later one does not change the newest id.
+        let first = NewRepository { id: RepositoryId(Uuid::max()), ..new("a/first", "1") };
+        inserted(&catalog, &first).await;
+        assert_eq!(version().await, None);
+        catalog.connect(&forge(true)).await.unwrap();
+        let connected = version().await;
+        assert!(connected.is_some());
+        let second = inserted(&catalog, &new("a/second", "2")).await.repository.id;
+        let added = version().await;
+        assert_ne!(added, connected);
+        assert_eq!(catalog.readers().await.unwrap().known, [first.id, second].into());
+        catalog.mark_removed(second).await.unwrap();
+        assert_ne!(version().await, added);
+        assert_eq!(catalog.readers().await.unwrap().known, [first.id].into());
+    }
+}

@@ -1,0 +1,460 @@
+//! Simulates one cluster with its clients and faults, as determined by a seed.
+
+use std::cell::RefCell;
+use std::sync::{Arc, Once};
+use std::time::Duration;
+
+use aeterna_cluster::consensus::{RaftNode, Status};
+use aeterna_cluster::name::NodeName;
+use aeterna_cluster::shard_map::{Shard, ShardMap};
+use anyhow::Context;
+use object_store::memory::InMemory;
+use parking_lot::Mutex;
+use tempfile::TempDir;
+
+use crate::catalog::{Catalog, Database};
+use crate::checker::Checker;
+use crate::client::Clients;
+use crate::disk::Disk;
+use crate::machine::{Clock, Machine, MachineState, cloned, shared};
+use crate::network;
+use crate::node::{self, KnownClaim, RunningNode, Setup, Size};
+use crate::recovery::Survivor;
+use crate::remote::Remote;
+use crate::rng::Rng;
+use crate::shutdown::ShutdownPhase;
+use crate::store::{Bucket, Store};
+
+pub const TICK: Duration = Duration::from_millis(20);
+/// Time from a restart to the start of the process.
+const RESTART: Duration = Duration::from_millis(500);
+pub const NORMAL_NETWORK_LATENCY: Duration = Duration::from_millis(40);
+
+thread_local! {
+    static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
+}
+
+pub const THREAD_PREFIX: &str = "seed-";
+
+/// Records panics of simulated nodes. Otherwise these would only end a task and go unnoticed.
+pub fn record_panics() {
+    static NOTING: Once = Once::new();
+    NOTING.call_once(|| {
+        let before = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |info| {
+            let thread = std::thread::current();
+            if thread.name().is_some_and(|name| name.starts_with(THREAD_PREFIX)) {
+                PANIC.with_borrow_mut(|noted| _ = noted.get_or_insert_with(|| info.to_string()));
+            } else {
+                before(info);
+            }
+        }));
+    });
+}
+
+pub fn take_panic() -> Option<String> {
+    PANIC.take()
+}
+
+/// A node's machine, and the state of the node that survives its crashes.
+pub struct NodeSlot {
+    pub machine: Machine,
+    /// The running node, once it takes part in the cluster.
+    pub life: Arc<Mutex<Option<RunningNode>>>,
+    known: Arc<Mutex<KnownClaim>>,
+    /// How long the node stays down after an orderly stop, if one was requested.
+    pub ending: Option<Duration>,
+    /// The incarnation of the Raft group on its disk.
+    group: u32,
+    pub term: u64,
+    /// The last seen maps of the router and of the log.
+    maps: Option<[Arc<ShardMap>; 2]>,
+}
+
+pub struct Cluster {
+    network: turmoil::Sim<'static>,
+    pub now: Duration,
+    pub slots: Vec<NodeSlot>,
+    pub store: Arc<Remote>,
+    pub database: Arc<Remote>,
+    pub checker: Arc<Checker>,
+    pub clients: Arc<Clients>,
+    pub size: Size,
+    pub rng: Rng,
+    recoveries: u32,
+    client_clock: Clock,
+    tables: Arc<Database>,
+    bucket: Bucket,
+    _folder: TempDir,
+}
+
+fn folder() -> anyhow::Result<TempDir> {
+    let builder = || {
+        let mut builder = tempfile::Builder::new();
+        builder.prefix("aeterna-simulation-");
+        builder
+    };
+    // The files need not survive this process, so memory is preferred.
+    let made = builder().tempdir_in("/dev/shm").or_else(|_| builder().tempdir());
+    made.context("cannot make a folder for simulated disks")
+}
+
+impl Cluster {
+    /// Creates a cluster whose nodes start immediately.
+    ///
+    /// # Errors
+    /// When the real machine cannot run the simulation.
+    pub fn new(seed: u64) -> anyhow::Result<Self> {
+        let mut rng = Rng::new(seed);
+        let size = Size {
+            nodes: usize::try_from(rng.between(3, 5))?,
+            shards: u32::try_from(rng.between(2, 6))?,
+            // Copies slow a cluster down, so clusters without copies are needed as well to find all faults.
+            copies: if rng.permille(333) { 2 } else { 1 },
+        };
+        let folder = folder()?;
+        let mut network = turmoil::Builder::new()
+            .rng_seed(rng.next())
+            .tick_duration(TICK)
+            .simulation_duration(Duration::from_secs(100_000))
+            .min_message_latency(Duration::from_millis(1))
+            .max_message_latency(NORMAL_NETWORK_LATENCY)
+            .repair_rate(0.4)
+            .udp_capacity(1 << 16)
+            .build();
+        let links = network::connect(&mut network, size.nodes + 1);
+        let checker = Arc::new(Checker::default());
+        let client_clock = Clock::new()?;
+        let link = &links[size.nodes];
+        let clients = Clients::start(link, size, &checker, &client_clock, &mut rng);
+        let slots = links.into_iter().take(size.nodes).enumerate().map(|(number, link)| {
+            let path = folder.path().join(network::host_name(number));
+            let token = rng.next();
+            NodeSlot {
+                machine: Machine::new(link, path, rng.fork()),
+                life: shared(None),
+                known: shared(KnownClaim { token, claim: None }),
+                ending: None,
+                group: 0,
+                term: 0,
+                maps: None,
+            }
+        });
+        let slots = slots.collect();
+        Ok(Self {
+            network,
+            now: Duration::ZERO,
+            slots,
+            store: Arc::new(Remote::new(rng.fork())),
+            database: Arc::new(Remote::new(rng.fork())),
+            checker,
+            clients,
+            size,
+            rng,
+            recoveries: 0,
+            client_clock,
+            tables: Arc::default(),
+            bucket: Arc::new(InMemory::new()),
+            _folder: folder,
+        })
+    }
+
+    pub fn network(&mut self) -> &mut turmoil::Sim<'static> {
+        &mut self.network
+    }
+
+    /// Advances the cluster by one tick.
+    ///
+    /// # Errors
+    /// When the real machine cannot continue the simulation.
+    pub fn step(&mut self) -> anyhow::Result<()> {
+        self.now += TICK;
+        self.checker.set_now(self.now);
+        let stepped = self.network.step();
+        stepped.map_err(|error| anyhow::anyhow!("the simulated network: {error}"))?;
+        self.store.arrive(self.now);
+        self.database.arrive(self.now);
+        for number in 0..self.slots.len() {
+            if let MachineState::Down { until } = self.slots[number].machine.state
+                && self.now >= until
+            {
+                self.start(number)?;
+            }
+            self.slots[number].machine.tick(self.now, TICK);
+            let has_ended = |life: RunningNode| life.ending.is(ShutdownPhase::Ended);
+            if let Some(down) = self.slots[number].ending
+                && cloned(&self.slots[number].life).is_some_and(has_ended)
+            {
+                self.checker.log(|| format!("node {number} has ended"));
+                self.crash(number, down, false)?;
+            }
+        }
+        for (number, life) in self.running_nodes() {
+            let is_past = life.router.map().incarnation() > life.consensus.incarnation();
+            if is_past && life.consensus.has_a_past() && self.slots[number].machine.is_running() {
+                self.checker.log(|| format!("node {number} hears of a newer group, and restarts"));
+                self.crash(number, RESTART, false)?;
+            }
+        }
+        self.client_clock.advance(TICK);
+        if let Some(panic) = take_panic() {
+            self.checker.fail(panic);
+        }
+        self.check_invariants();
+        Ok(())
+    }
+
+    fn start(&mut self, number: usize) -> anyhow::Result<()> {
+        let election = self.rng.millis(600, 1_200);
+        let place = &mut self.slots[number];
+        let machine = &mut place.machine;
+        machine.life += 1;
+        // A node discards the Raft state of an earlier group.
+        if place.group < self.recoveries {
+            (place.group, machine.disk) = (self.recoveries, Disk::default());
+        }
+        let (life, latency) = (machine.life, Arc::clone(&machine.latency));
+        self.checker.log(|| format!("node {number} starts, life {life}"));
+        let setup = Setup {
+            number,
+            life,
+            size: self.size,
+            disk: machine.disk.clone(),
+            latency,
+            incarnation: self.recoveries,
+            folder: machine.folder.clone(),
+            known: Arc::clone(&place.known),
+            election,
+            packets: machine.link.listen(),
+            link: Arc::clone(&machine.link),
+            store: Store::new(number, Arc::clone(&self.bucket), Arc::clone(&self.store)),
+            catalog: Catalog::new(
+                number,
+                Arc::clone(&self.tables),
+                Arc::clone(&self.database),
+                Arc::clone(&self.checker),
+            ),
+            checker: Arc::clone(&self.checker),
+        };
+        machine.start(node::run(setup, Arc::clone(&place.life)))
+    }
+
+    /// Cuts a node's power for some time, and erases its disks if `with_disks` is set.
+    ///
+    /// # Errors
+    /// When the real machine cannot continue the simulation.
+    pub fn crash(&mut self, number: usize, down: Duration, with_disks: bool) -> anyhow::Result<()> {
+        let place = &mut self.slots[number];
+        place.machine.crash(self.now + down);
+        (place.maps, place.ending) = (None, None);
+        let life = place.life.lock().take();
+        drop(life);
+        if with_disks {
+            place.machine.lose_disks()?;
+            let token = self.rng.next();
+            *place.known.lock() = KnownClaim { token, claim: None };
+        }
+        Ok(())
+    }
+
+    /// Recreates the Raft group from a node, as an operator would after the loss of a majority.
+    pub fn recover(&mut self, number: usize) -> anyhow::Result<()> {
+        self.crash(number, RESTART, false)?;
+        let place = &self.slots[number];
+        let claim = place.known.lock().claim.clone();
+        let heard = self.running_nodes().into_iter().map(|(_, life)| life.router.map());
+        let name = network::host_name(number);
+        let survivor = Survivor {
+            node: RaftNode { name: name.parse()?, address: name.clone() },
+            disk: place.machine.disk.clone(),
+            claim: claim.context("the node knows no cluster")?,
+            heard: heard.max_by_key(|map| map.version()),
+            number: self.recoveries + 1,
+            epochs: self.tables.epochs(),
+            bucket: Arc::clone(&self.bucket),
+        };
+        let disk = survivor.recover()?;
+        self.recoveries += 1;
+        self.checker.log(|| format!("{name} makes the Raft group anew"));
+        let place = &mut self.slots[number];
+        (place.machine.disk, place.group) = (disk, self.recoveries);
+        Ok(())
+    }
+
+    /// Asks a node to stop, and starts it again some time after that.
+    pub fn end(&mut self, number: usize, down: Duration) {
+        let place = &mut self.slots[number];
+        if let Some(life) = cloned(&place.life) {
+            life.ending.ask();
+            place.ending = Some(down);
+        }
+    }
+
+    pub fn running_nodes(&self) -> Vec<(usize, RunningNode)> {
+        let lives = self.slots.iter().enumerate();
+        lives.filter_map(|(number, place)| Some((number, cloned(&place.life)?))).collect()
+    }
+
+    fn check_invariants(&mut self) {
+        for (number, life) in self.running_nodes() {
+            if !self.slots[number].machine.is_running() {
+                continue;
+            }
+            let name = network::host_name(number);
+            let maps = [life.router.map(), life.consensus.map()];
+            let place = &mut self.slots[number];
+            for (at, map) in maps.iter().enumerate() {
+                if place.maps.as_ref().is_none_or(|seen| !Arc::ptr_eq(&seen[at], map)) {
+                    self.checker.observe_map(&name, map);
+                }
+            }
+            if let Some([older, _]) = &place.maps
+                && older.version() > maps[0].version()
+            {
+                self.checker.fail(format!("{name} goes by an older shard map than before"));
+            }
+            place.maps = Some(maps);
+            let status = life.consensus.status();
+            place.term = status.term;
+            if status.is_leader() {
+                self.checker.observe_leader(status.term, status.raft_id.0);
+            }
+            if let Some((index, term, disk)) = life.consensus.last_applied() {
+                let group = life.consensus.incarnation();
+                self.checker.observe_applied(&name, (group, index), (term, disk.0));
+            }
+            if let Some(why) = status.stopped {
+                self.checker.fail(format!("the Raft group of {name} has stopped: {why}"));
+            }
+        }
+    }
+
+    /// Describes a reason why the cluster has not settled yet, if there is one.
+    pub fn unsettled(&self) -> Option<String> {
+        let lives = self.running_nodes();
+        if lives.len() < self.slots.len() {
+            return Some("not all nodes take part".to_owned());
+        }
+        if self.slots.iter().any(|place| place.ending.is_some()) {
+            return Some("a node has not ended".to_owned());
+        }
+        if self.clients.are_busy() {
+            return Some("clients wait for answers".to_owned());
+        }
+        let maps: Vec<_> = lives.iter().map(|(_, life)| life.router.map()).collect();
+        let versions: Vec<u64> = maps.iter().map(|map| map.version()).collect();
+        let map = maps.first()?;
+        if versions.iter().any(|version| *version != map.version()) {
+            return Some(format!("nodes have shard maps of versions {versions:?}"));
+        }
+        let mut members = map.members().iter();
+        if let Some((name, _)) = members.find(|(_, member)| member.leaving) {
+            return Some(format!("{name} is back, and leaves by the shard map"));
+        }
+        for (number, shard) in (0u32..).zip(map.shards()) {
+            let owner = shard.owner.as_ref().map(crate::calls::number_of);
+            let life = owner.and_then(|owner| lives.iter().find(|(number, _)| *number == owner));
+            let served = life.and_then(|(_, life)| life.host.writes(number));
+            if served != Some(shard.epoch.0) {
+                return Some(format!("shard {number} is not served: {shard:?}"));
+            }
+            if let Some(left) = self.unsettled_copies(number, shard, &lives) {
+                return Some(left);
+            }
+            let planned = self.tables.rows(number).planned;
+            if !planned.is_empty() {
+                return Some(format!("{planned:?} of shard {number} are not indexed"));
+            }
+        }
+        if let Some(left) = self.unbalanced(map) {
+            return Some(left);
+        }
+        let statuses: Vec<_> = lives.iter().map(|(_, life)| life.consensus.status()).collect();
+        let leads = statuses.iter().filter(|status| status.is_leader());
+        match leads.max_by_key(|status| status.term) {
+            None => {
+                let sees = |status: &Status| (status.raft_id, status.term, status.voters.clone());
+                let seen: Vec<_> = statuses.iter().map(sees).collect();
+                Some(format!("nobody leads the Raft group; disks, terms and voters are {seen:?}"))
+            }
+            Some(status) if status.changing || status.voters.len() != 3 => {
+                Some(format!("the Raft group has these voters: {:?}", status.voters))
+            }
+            Some(_) => None,
+        }
+    }
+
+    /// Returns what is still missing after `count` nodes were asked to stop: they must have
+    /// stopped, and the others must serve all shards and have a leader.
+    pub fn pending_takeover(&self, count: usize) -> Option<String> {
+        let lives = self.running_nodes();
+        if lives.len() + count > self.slots.len() {
+            return Some("they have not ended".to_owned());
+        }
+        let leads = lives.iter().map(|(_, life)| life.consensus.status()).any(|status| {
+            let is_confirmed = status.quorum_ack_millis.is_some_and(|millis| millis < 1_000);
+            status.is_leader() && (is_confirmed || status.voters.len() == 1)
+        });
+        if !leads {
+            return Some("the others have no leader".to_owned());
+        }
+        let map =
+            lives.iter().map(|(_, life)| life.router.map()).max_by_key(|map| map.version())?;
+        (0u32..).zip(map.shards()).find_map(|(number, shard)| {
+            let owner = shard.owner.as_ref().map(crate::calls::number_of);
+            let life = owner.and_then(|owner| lives.iter().find(|(number, _)| *number == owner));
+            let served = life.and_then(|(_, life)| life.host.writes(number));
+            (served != Some(shard.epoch.0))
+                .then(|| format!("shard {number} is not served: {shard:?}"))
+        })
+    }
+
+    /// Describes a node whose number of shards differs from its share by more than a quarter and more than one shard,
+    /// if there is one. All shards are small here.
+    fn unbalanced(&self, map: &ShardMap) -> Option<String> {
+        let share = map.shards().len() as f64 / self.slots.len() as f64;
+        let owned = |name: &NodeName| {
+            map.shards().iter().filter(|shard| shard.owner.as_ref() == Some(name)).count()
+        };
+        let mut members = map.members().keys().map(|name| (name, owned(name)));
+        let is_off = |owned: usize| (owned as f64 - share).abs() > (share / 4.0).max(1.0);
+        let (name, owned) = members.find(|(_, owned)| is_off(*owned))?;
+        Some(format!("{name} owns {owned} shards, and its share is {share:.1}"))
+    }
+
+    fn unsettled_copies(
+        &self,
+        number: u32,
+        shard: &Shard,
+        lives: &[(usize, RunningNode)],
+    ) -> Option<String> {
+        if shard.replicas.len() + 1 != self.size.copies {
+            return Some(format!(
+                "shard {number} is to be on {} nodes: {shard:?}",
+                self.size.copies
+            ));
+        }
+        let life_of = |name: &NodeName| {
+            let wanted = crate::calls::number_of(name);
+            lives.iter().find(|(number, _)| *number == wanted).map(|(_, life)| life)
+        };
+        let owned = shard.owner.as_ref().and_then(life_of)?.host.documents(number);
+        let is_behind = |name: &&NodeName| {
+            let copy = life_of(name).and_then(|life| life.host.copy_of(number));
+            copy != owned.clone().map(|documents| (shard.epoch.0, documents))
+        };
+        let behind = shard.replicas.iter().find(is_behind)?;
+        Some(format!("the copy of shard {number} on {behind} is behind"))
+    }
+
+    /// Lets the clients read everything. The result holds the first problem, or `None` once all is well.
+    pub fn read_everything(&self) -> Arc<Mutex<Option<String>>> {
+        let left = shared(Some("clients read everything".to_owned()));
+        let (clients, message) = (Arc::clone(&self.clients), Arc::clone(&left));
+        self.client_clock.spawn(async move {
+            let left = clients.read_all().await;
+            *message.lock() = left;
+        });
+        left
+    }
+}
