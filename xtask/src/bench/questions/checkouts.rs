@@ -16,6 +16,7 @@ use crate::children;
 
 /// A bare repository to index.
 pub(super) struct Snapshot {
+    /// Its name on the server, which requires an owner.
     pub(super) name: String,
     pub(super) git_dir: PathBuf,
     pub(super) commit: String,
@@ -83,7 +84,7 @@ pub(super) fn prepare(wanted: &Repository, folder: &Path, scratch: &Path) -> Res
             problems.push(format!("the labelled file {label} is not among the files to index"));
         }
     }
-    let snapshot = Snapshot { name: name.clone(), git_dir, commit };
+    let snapshot = Snapshot { name: format!("bench/{name}"), git_dir, commit };
     Ok(Checkout { snapshot: Some(snapshot), is_pinned, problems })
 }
 
@@ -166,7 +167,8 @@ mod tests {
         assert_eq!(files(&first), "src/lib/a.c\n");
         assert_eq!(first.problems, ["the labelled file README is not among the files to index"]);
 
-        let listed = |commit: &str| [json!({"name": "demo", "revisions": [{"commit": commit}]})];
+        let listed =
+            |commit: &str| [json!({"name": "bench/demo", "revisions": [{"commit": commit}]})];
         let again = checkout(&folder, "demo", &commit, Some("src/lib")).snapshot.unwrap();
         assert!(again.is_among(&listed(&first.snapshot.unwrap().commit)));
         assert!(!again.is_among(&listed(&commit)));

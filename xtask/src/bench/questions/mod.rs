@@ -89,9 +89,9 @@ fn score_answers(options: &Options, folder: &Path) -> Result<()> {
         let mut outcomes = Vec::new();
         for mode in Mode::ALL {
             let section = children::section(&format!("asking: {mode}"));
-            for (repository, _) in &present {
+            for (repository, snapshot) in &present {
                 for question in &repository.questions {
-                    let name = &repository.name;
+                    let name = &snapshot.name;
                     let answer = search::ask(client, mode, name, &question.query, score::CUT)?;
                     outcomes.push(Outcome::new(mode, repository.half, question, answer));
                 }
@@ -113,7 +113,7 @@ fn time_large_repository(options: &Options) -> Result<()> {
     let questions: Vec<&str> =
         text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
     let Corpus { name, git_dir, commit, files, bytes, .. } = Corpus::prepare(&options.source)?;
-    let snapshot = Snapshot { name: "large".to_owned(), git_dir, commit };
+    let snapshot = Snapshot { name: "bench/large".to_owned(), git_dir, commit };
     let rows = with_server(options, &[&snapshot], |client| {
         let mut rows = Vec::new();
         for mode in Mode::ALL {

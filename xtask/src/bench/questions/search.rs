@@ -23,8 +23,7 @@ impl Mode {
     pub(super) const ALL: [Self; 4] = [Self::Exact, Self::AnyWord, Self::Default, Self::Question];
 
     fn query(self, repository: &str, question: &str) -> String {
-        // Without anchors, `zig` would also select `zig-clap`.
-        let filter = format!("repo:/^{}$/", repository.replace('.', r"\."));
+        let filter = format!("repo:{repository}");
         match self {
             Self::Exact => format!("patterntype:exact {filter} {question}"),
             Self::AnyWord => {
@@ -138,8 +137,8 @@ mod tests {
     #[test]
     fn joined_words_lose_their_punctuation() {
         assert_eq!(
-            Mode::AnyWord.query("mini.nvim", "Picker:find() OR top_k"),
-            r#"patterntype:exact repo:/^mini\.nvim$/ ("Picker" OR "find" OR "OR" OR "top_k")"#
+            Mode::AnyWord.query("bench/mini.nvim", "Picker:find() OR top_k"),
+            r#"patterntype:exact repo:bench/mini.nvim ("Picker" OR "find" OR "OR" OR "top_k")"#
         );
     }
 }
