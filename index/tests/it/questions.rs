@@ -128,6 +128,23 @@ fn a_file_is_found_by_its_name_alone() {
 }
 
 #[test]
+fn abbreviated_file_names_and_the_name_of_the_repository_count() {
+    let folder = tempfile::tempdir().unwrap();
+    let (set, source) = (open(folder.path()), Memory::default());
+    let text: &[u8] = b"// Flushes the write-ahead log of the database.\n";
+    for (number, name) in [(1, "a/apple"), (2, "a/pear")] {
+        let files = [("a.c", text), ("db.c", text), ("wal.c", text)];
+        index(&set, &source, &info(number, name), &files);
+    }
+    let best = |text: &str| {
+        let result = ask(&set, text).results.swap_remove(0);
+        format!("{}/{}", result.repository.name, path(&result))
+    };
+    assert_eq!(best("where is the write-ahead log flushed"), "a/apple/wal.c");
+    assert_eq!(best("how does pear flush the database"), "a/pear/db.c");
+}
+
+#[test]
 fn the_passage_is_found_anywhere_in_a_large_file() {
     let filler = |from: u32| {
         (from..from + 6_000)

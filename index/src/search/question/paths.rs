@@ -1,6 +1,8 @@
 //! Compares a question with the path of a document.
 
-use super::scan::{Occurrence, scan, singular};
+use std::ops::Range;
+
+use super::scan::{Occurrence, is_boundary, scan, singular};
 use super::terms::{MAX_TERMS, Question};
 use super::weights::Signals;
 use crate::languages::is_example;
@@ -9,6 +11,8 @@ use crate::languages::is_example;
 const FOLDER_FILES: [&[u8]; 5] = [b"mod", b"index", b"__init__", b"init", b"lib"];
 /// Names of folders with code that is kept for earlier versions.
 const LEGACY_FOLDERS: [&[u8]; 4] = [b"compat", b"_compat", b"legacy", b"deprecated"];
+/// Share of a name from which terms count as covering all of it.
+const WHOLE_NAME: f32 = 0.85;
 
 /// Returns the start of the file's name in a path.
 pub(super) fn name_start(path: &[u8]) -> usize {
@@ -44,11 +48,20 @@ pub(super) fn add_signals(
         }
     }
     let sum = |strengths: &[f32]| strengths.iter().zip(weights).map(|(a, b)| a * b).sum::<f32>();
+    let words = words(path, name.clone());
+    let is_found = |word: &Range<usize>| {
+        found.iter().any(|one| word.start < one.end as usize && (one.start as usize) < word.end)
+    };
+    for word in words.filter(|word| !is_found(word)) {
+        let weight = abbreviated(question, weights, &path[word.clone()].to_ascii_lowercase());
+        signals.abbreviated_name += weight * (word.len() as f32 / name.len() as f32).sqrt();
+    }
     let name = letters(&path[name]);
     let share = (matched / name.len().max(1) as f32).min(1.0);
-    signals.file_name = sum(&in_name);
     signals.file_name_share = share;
-    signals.file_name_fit = signals.file_name * share;
+    let first = in_name.iter().position(|strength| *strength > 0.0);
+    signals.file_name_early = first.map_or(0.0, |term| share / (1.0 + term as f32));
+    signals.whole_file_name = if share > WHOLE_NAME { sum(&in_name) } else { 0.0 };
     signals.parent_folder = sum(&in_parent);
     signals.path = sum(&in_path);
     let named = question
@@ -64,6 +77,32 @@ pub(super) fn add_signals(
     signals.header = f32::from(path.ends_with(b".h"));
     signals.example = f32::from(!question.wants_examples && is_example(path));
     found
+}
+
+/// Returns the places of the words in a part of a path.
+fn words(path: &[u8], part: Range<usize>) -> impl Iterator<Item = Range<usize>> {
+    let mut start = part.start;
+    let ends = (part.start + 1..=part.end).filter(|end| is_boundary(path, *end));
+    ends.map(move |end| std::mem::replace(&mut start, end)..end).filter(|word| word.len() > 1)
+}
+
+/// Returns the weight of the terms that a word of a file's name may stand for: `ctx` for "context", `queue` for
+/// "workqueue", or `wal` for "write-ahead log".
+fn abbreviated(question: &Question, weights: &[f32], short: &[u8]) -> f32 {
+    let of_one = question.terms.iter().zip(weights).filter(|(term, _)| {
+        let (word, short) = (singular(term.word.as_bytes()), singular(short));
+        let mut letters = word.iter();
+        let is_contraction = matches!(short.len(), 2..=4)
+            && word.first() == short.first()
+            && short.iter().all(|letter| letters.any(|other| other == letter));
+        is_contraction || short.len() >= 4 && word.ends_with(short)
+    });
+    let rows = question.terms.windows(short.len()).zip(weights.windows(short.len()));
+    let of_initials = rows.filter(|(terms, _)| {
+        terms.iter().filter_map(|term| term.word.as_bytes().first()).eq(short)
+    });
+    let of_initials = of_initials.map(|(_, weights)| weights.iter().sum());
+    of_one.map(|(_, weight)| *weight).chain(of_initials).fold(0.0, f32::max)
 }
 
 /// Returns a name in lower case and without separators, so that `TimerWheel` equals `timer_wheel`.

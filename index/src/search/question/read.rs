@@ -63,6 +63,11 @@ pub(super) struct PieceTerms {
 }
 
 impl Role {
+    /// Returns how much a term in the name of such a definition counts.
+    pub(super) fn factor(self) -> f32 {
+        if self == Self::Other { PARAMETERS.other_definition } else { 1.0 }
+    }
+
     fn of(kind: SymbolKind) -> Self {
         match kind {
             SymbolKind::Class

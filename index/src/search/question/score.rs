@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use super::paths;
 use super::read::{Passage, Reading, Role};
-use super::scan::Occurrence;
-use super::terms::{MAX_TERMS, Question};
+use super::scan::{Occurrence, scan};
+use super::terms::{MAX_TERMS, Question, TermSet, members};
 use super::weights::{PARAMETERS, Signals};
 use crate::languages::LanguageType;
 use crate::search::candidates::SegmentCandidates;
@@ -69,6 +69,19 @@ pub(super) fn kind_signals(
     }
 }
 
+/// Returns the terms in the last part of the name of a document's repository.
+pub(super) fn terms_of_repository(
+    question: &Question,
+    segment: &SegmentCandidates,
+    document: u32,
+) -> TermSet {
+    let id = segment.loaded.segment.meta.repositories
+        [segment.view.documents.get(document).repository as usize];
+    let name = segment.snapshot.infos.get(&id).map_or(&[][..], |info| info.name.as_bytes());
+    let found = scan(question, &name[paths::name_start(name)..], &mut Vec::new());
+    found.iter().filter(|one| one.strength >= 1.0).fold(0, |terms, one| terms | 1 << one.term)
+}
+
 pub(super) struct Scorer<'a> {
     question: &'a Question,
     /// Weights of the terms in text.
@@ -95,7 +108,13 @@ impl<'a> Scorer<'a> {
         let document = reading.candidate.document;
         let mut signals = kind_signals(self.question, segment, document);
         let path = segment.view.path(document);
-        let in_path = paths::add_signals(self.question, &self.path_weights, path, &mut signals);
+        // "How does tokio park threads" asks for files in that repository, and not for those named after it.
+        let mut path_weights = self.path_weights.clone();
+        for term in members(terms_of_repository(self.question, segment, document)) {
+            signals.repository += path_weights[term];
+            path_weights[term] *= PARAMETERS.repository_word;
+        }
+        let in_path = paths::add_signals(self.question, &path_weights, path, &mut signals);
         if in_path.is_empty() && reading.occurrences.is_empty() {
             return None;
         }
@@ -150,6 +169,8 @@ impl<'a> Scorer<'a> {
         let length = reading.bytes as f32 / USUAL_FILE;
         let half = PARAMETERS.file_saturation * normalised(length, PARAMETERS.file_length);
         signals.file = self.sum(&counts, |count| saturated(count, half));
+        signals.topic =
+            self.sum(&counts, |count| saturated(count, PARAMETERS.topic_saturation * half));
         signals.coverage = self.coverage(all);
         signals.opening = self.coverage(&all[..all.partition_point(|one| one.start < OPENING)]);
         let lines = all.chunk_by(|a, b| a.line == b.line);
@@ -169,15 +190,16 @@ impl<'a> Scorer<'a> {
         let (mut counts, mut in_types) = (PerTerm::default(), PerTerm::default());
         for definition in &reading.definitions {
             let occurrences = &reading.occurrences[definition.occurrences.clone()];
-            let (factor, best, named) = match definition.role {
-                Role::Type => (1.0, &mut signals.type_name, &mut signals.named_type),
-                Role::Function => (1.0, &mut signals.function_name, &mut signals.named_function),
-                Role::Other => {
-                    (PARAMETERS.other_definition, &mut signals.other_name, &mut signals.named_other)
-                }
+            let (best, named) = match definition.role {
+                Role::Type => (Some(&mut signals.type_name), &mut signals.named_type),
+                Role::Function => (Some(&mut signals.function_name), &mut signals.named_function),
+                Role::Other => (None, &mut signals.named_other),
             };
-            *best = best.max(self.coverage(occurrences) * definition.share);
+            if let Some(best) = best {
+                *best = best.max(self.coverage(occurrences) * definition.share);
+            }
             *named = named.max(definition.named);
+            let factor = definition.role.factor();
             for one in occurrences {
                 let term = usize::from(one.term);
                 counts[term] += factor * one.strength;
@@ -206,8 +228,7 @@ impl<'a> Scorer<'a> {
             while let Some(definition) =
                 definitions.next_if(|one| one.occurrences.start < passage.occurrences.end)
             {
-                let factor =
-                    if definition.role == Role::Other { PARAMETERS.other_definition } else { 1.0 };
+                let factor = definition.role.factor();
                 named = named.max(factor * definition.named);
                 for one in &reading.occurrences[definition.occurrences.clone()] {
                     counts[usize::from(one.term)] +=

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use super::lookup::Lookup;
 use super::read::{MAX_PIECES, Reading};
-use super::score::{Scorer, kind_signals, saturated, term_weights};
+use super::score::{Scorer, kind_signals, saturated, term_weights, terms_of_repository};
 use super::terms::{MAX_TERMS, Question, TermSet, members};
 use super::weights::PARAMETERS;
 use crate::IndexError;
@@ -231,7 +231,19 @@ impl Estimator<'_> {
     /// Returns the best documents, and one more if there are more. Only units from `level` on contribute documents.
     fn best(&self, segment: u32, level: usize) -> Vec<Entry> {
         let documents = self.documents(level);
-        let entries = documents.iter().map(|document| self.entry(Candidate { segment, document }));
+        let candidates = self.lookup.segment;
+        // The previous document's repository, and the weight of the terms in its name.
+        let mut known = (u32::MAX, 0.0);
+        let entries = documents.iter().map(|document| {
+            let repository = candidates.view.documents.get(document).repository;
+            if known.0 != repository {
+                known = (
+                    repository,
+                    self.weights.of(terms_of_repository(self.question, candidates, document)),
+                );
+            }
+            self.entry(Candidate { segment, document }, known.1)
+        });
         let mut entries = entries.collect();
         // Documents are numbered by repository, path and content.
         truncate(&mut entries, MAX_DOCUMENTS + 1, |a, b| {
@@ -258,7 +270,7 @@ impl Estimator<'_> {
         documents
     }
 
-    fn entry(&self, candidate: Candidate) -> Entry {
+    fn entry(&self, candidate: Candidate, in_repository: f32) -> Entry {
         let Lookup { segment, units, in_name, in_folder, defining, named, .. } = self.lookup;
         let blob = segment.blob_of(candidate.document);
         let (mut best, mut counts, mut all) = (0f32, [0f32; MAX_TERMS], 0);
@@ -285,6 +297,7 @@ impl Estimator<'_> {
             + PARAMETERS.estimated_share * best * own_share.sqrt()
             + PARAMETERS.estimated_name * weight(in_name)
             + PARAMETERS.estimated_folder * weight(in_folder)
+            + PARAMETERS.estimated_repository * in_repository
             + PARAMETERS.estimated_definition * weight(defining)
             + PARAMETERS.estimated_named * names.map(|(name, _)| name.weight).sum::<f32>()
             + kind_signals(self.question, segment, candidate.document).score();

@@ -91,23 +91,24 @@ impl Term {
 impl Question {
     pub(crate) fn new(text: &str) -> Self {
         let mut question = Self::default();
-        let words: Vec<&str> = identifiers(text).collect();
-        let subjects = words.iter().filter(|word| !is_stop_word(word)).count();
+        let words: Vec<(&str, bool)> = identifiers(text).collect();
+        let subjects = words.iter().filter(|(word, _)| !is_stop_word(word)).count();
         let is_one_name = text.split_whitespace().count() == 1;
-        for (place, word) in words.iter().enumerate() {
+        for (place, &(word, is_code)) in words.iter().enumerate() {
             let parts = parts(word);
             let is_compound = parts.len() > 1;
             let weight = match is_one_name {
                 true if place + 1 == words.len() => 1.0,
                 true => PARAMETERS.qualifying_name,
-                false if is_compound => PARAMETERS.compound_name,
+                false if is_compound || is_code => PARAMETERS.compound_name,
                 false if is_capitalised(word) && !is_stop_word(word) => PARAMETERS.capitalised_name,
                 false => 0.0,
             };
             question.add_name(word, weight);
             let emphasis = if weight > 0.0 { PARAMETERS.name_word } else { 1.0 };
             let mut kept = parts.into_iter().filter(|part| !is_stop_word(part)).peekable();
-            if kept.peek().is_none() && (is_compound || subjects == 0) {
+            if kept.peek().is_none() && (is_compound || is_code && word.len() > 1 || subjects == 0)
+            {
                 question.add_term(word, emphasis);
             }
             kept.for_each(|part| question.add_term(part, emphasis));
@@ -164,9 +165,17 @@ fn is_capitalised(word: &str) -> bool {
     word.starts_with(char::is_uppercase) && word.contains(char::is_lowercase)
 }
 
-fn identifiers(text: &str) -> impl Iterator<Item = &str> {
-    let words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
-    words.filter(|word| word.contains(char::is_alphanumeric))
+/// Returns the words of a text, each with whether it is written as code, like `b` in `a.b`, `a::b` and `b()`.
+fn identifiers(text: &str) -> impl Iterator<Item = (&str, bool)> {
+    let is_letter = |c: char| c.is_alphanumeric() || c == '_';
+    let mut rest = text;
+    let words = std::iter::from_fn(move || {
+        let (before, from) = rest.split_at(rest.find(is_letter)?);
+        let (word, after) = from.split_at(from.find(|c| !is_letter(c)).unwrap_or(from.len()));
+        rest = after;
+        Some((word, before.ends_with(['.', ':', '`', '#']) || after.starts_with("()")))
+    });
+    words.filter(|(word, _)| word.contains(char::is_alphanumeric))
 }
 
 /// Splits an identifier at underscores and changes of case. Digits stay with the letters before them.
@@ -207,6 +216,7 @@ mod tests {
                 r#"(question "pars" "http" "head" "read" "end")"#,
             ),
             ("URLs, sha256 and routes for routing", r#"(question "url" "sha256" "rout")"#),
+            ("what does Array.from do", r#"(question "arra" "from")"#),
             ("for_each", r#"(question "for_each")"#),
             ("what is this", r#"(question "what" "is" "this")"#),
             ("Größe?", r#"(question "größe")"#),

@@ -1,5 +1,6 @@
 //! Weights and parameters of the ranking of questions. They were fitted only to the tuning half of the repositories of
-//! `cargo xtask bench questions`.
+//! `cargo xtask bench questions`. Those hold little besides source code and are searched one at a time, so the weights
+//! for kinds of files, the repository's name and estimates were set by hand.
 
 macro_rules! signals {
     ($($(#[doc = $doc:literal])+ $name:ident = $weight:literal;)*) => {
@@ -12,7 +13,8 @@ macro_rules! signals {
         impl Signals {
             /// Returns the weighted sum.
             pub(super) fn score(&self) -> f32 {
-                0.0 $(+ $weight * self.$name)*
+                const WEIGHTS: Signals = Signals { $($name: $weight,)* };
+                0.0 $(+ WEIGHTS.$name * self.$name)*
             }
         }
     };
@@ -30,55 +32,59 @@ macro_rules! parameters {
 
 signals! {
     /// BM25 of the best passage.
-    passage = 5.0;
+    passage = 1.9;
     /// BM25 of the next two passages.
-    more_passages = 1.0;
+    more_passages = 1.9;
     /// BM25 of the whole file.
-    file = 6.0;
+    file = 1.9;
+    /// The same with a late saturation, which only a file about the terms reaches.
+    topic = 1.3;
     /// Terms anywhere in the text.
-    coverage = 1.0;
+    coverage = 1.6;
     /// Terms in the opening of the file.
-    opening = 0.5;
+    opening = 0.9;
     /// Terms in the best line.
-    line = 1.0;
+    line = 3.3;
     /// Neighbouring terms of the question that are adjacent in the text.
-    adjacent = 1.0;
+    adjacent = 0.2;
     /// Terms in the names of definitions, by their frequency.
-    definitions = 2.0;
+    definitions = 1.5;
     /// Terms in the names of types.
-    types = 1.0;
+    types = 0.4;
     /// Terms in the best name of a type, times their share of that name.
-    type_name = 1.0;
+    type_name = 2.2;
     /// The same for functions.
-    function_name = 1.0;
-    /// The same for other definitions.
-    other_name = 0.0;
+    function_name = 2.1;
     /// A type has a name that the question contains.
-    named_type = 4.0;
+    named_type = 3.6;
     /// A function has such a name.
-    named_function = 2.0;
+    named_function = 1.6;
     /// Another definition has such a name.
-    named_other = 1.0;
+    named_other = 1.2;
     /// The file has such a name.
-    named_file = 1.0;
-    /// Terms in the file's name.
-    file_name = 2.0;
+    named_file = 2.3;
     /// Share of the file's name that terms cover.
-    file_name_share = 1.0;
-    /// Product of the previous two.
-    file_name_fit = 1.0;
+    file_name_share = 1.9;
+    /// Terms in the file's name, if they cover all of it.
+    whole_file_name = 1.5;
+    /// Share of the file's name that terms cover, divided by the position of the first of them in the question.
+    file_name_early = 1.9;
+    /// Terms that the file's name abbreviates.
+    abbreviated_name = 3.1;
+    /// Terms in the name of the repository.
+    repository = 5.0;
     /// Terms in the name of the file's folder.
-    parent_folder = 0.5;
+    parent_folder = 4.2;
     /// Terms anywhere in the path.
-    path = 2.0;
+    path = 4.2;
     /// Logarithm of the file's size.
     size = 0.3;
     /// Logarithm of the number of folders in the path.
-    depth = -0.3;
+    depth = -1.5;
     /// The file stands for its folder, like `mod.rs`.
-    folder_file = -0.5;
+    folder_file = -1.5;
     /// The file is a C header.
-    header = -0.3;
+    header = -1.0;
     /// The file is a test.
     test = -3.5;
     /// The file is an example, a benchmark or a mock.
@@ -97,33 +103,35 @@ signals! {
 
 parameters! {
     /// Strength of another form of a term, such as `router` for `routing`. The term itself has 1.
-    other_form = 0.8;
+    other_form = 0.85;
     /// Strength of a longer word that begins like the term.
-    prefix = 0.35;
+    prefix = 0.45;
     /// Strength of a word with which the term begins, such as `auth` for `authentication`.
-    abbreviation = 0.5;
+    abbreviation = 0.6;
     /// Strength of a term at the end of a longer word.
     infix = 0.35;
     /// Factor for a word that questions about any code contain.
     generic_word = 0.6;
     /// Factor for a word in a name.
-    name_word = 1.1;
+    name_word = 1.4;
+    /// Factor for a word in a path that is also in the name of the repository.
+    repository_word = 0.3;
     /// Factor for a word that the question repeats.
     repeated_word = 1.2;
     /// Loss of weight for each term before a term.
-    later_word = 0.03;
+    later_word = 0.1;
     /// Weight of a name such as `TimerWheel` among other words. A name on its own has 1.
-    compound_name = 0.5;
+    compound_name = 0.7;
     /// Weight of a name such as `Timer` among other words.
-    capitalised_name = 0.25;
+    capitalised_name = 0.4;
     /// Weight of `a` in `a::b`.
     qualifying_name = 0.2;
     /// Factor for a definition whose name differs in case.
     other_case = 0.5;
     /// Exponent of a term's rarity, for text.
-    rarity = 1.0;
+    rarity = 0.85;
     /// Exponent of a term's rarity, for paths.
-    path_rarity = 0.5;
+    path_rarity = 0.3;
     /// Rarity of a term that is everywhere.
     least_rarity = 0.2;
     /// Added to the frequency of a term, which limits the weight of the rarest.
@@ -140,6 +148,8 @@ parameters! {
     file_saturation = 3.0;
     /// BM25's *b* for files.
     file_length = 0.6;
+    /// Factor for that *k1* in the signal `topic`.
+    topic_saturation = 6.0;
     /// BM25's *k1* for adjacent terms.
     pair_saturation = 2.0;
     /// BM25's *k1* for terms in the names of definitions.
@@ -153,11 +163,13 @@ parameters! {
     /// Estimate: terms by the share of its units that have them.
     estimated_spread = 6.0;
     /// Estimate: terms in its best unit, times the document's share of that unit.
-    estimated_share = 3.0;
+    estimated_share = 1.5;
     /// Estimate: terms in the file's name.
-    estimated_name = 9.0;
+    estimated_name = 11.0;
     /// Estimate: terms in the names of its folders.
-    estimated_folder = 3.0;
+    estimated_folder = 4.0;
+    /// Estimate: terms in the name of its repository.
+    estimated_repository = 8.0;
     /// Estimate: neighbouring terms that are together the name of a definition.
     estimated_definition = 3.0;
     /// Estimate: a definition has a name that the question contains.
