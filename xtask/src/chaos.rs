@@ -12,13 +12,13 @@ use nix::sched::{CloneFlags, unshare};
 use nix::unistd::Pid;
 
 use crate::children::{self, Running};
-use crate::paths;
 use crate::postgres::Postgres;
 use crate::s3::S3;
 use crate::servers::{Folder, as_account};
-use crate::test::build_programs;
 use crate::tools::{self, DebianProgram};
+use crate::{build, paths};
 
+pub(crate) const PROGRAM: &str = "aeterna-chaos";
 /// Name of the bridge between the nodes' hosts, and its address, at which the nodes reach the servers. The network has
 /// no other connections.
 const BRIDGE: &str = "chaos";
@@ -37,13 +37,12 @@ const IP: DebianProgram = DebianProgram {
     needed_for: "hosts of their own for nodes",
 };
 
-/// What `cargo xtask chaos` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
-    /// What everything that is left to chance follows from
+    /// Seed of all random choices
     #[arg(long)]
     pub(crate) seed: u64,
-    /// Minutes for which something is broken; start, end and checks come on top
+    /// Minutes with faults; the start and the final checks take longer
     #[arg(long)]
     pub(crate) minutes: f64,
     /// Nodes of the cluster
@@ -52,12 +51,15 @@ pub(crate) struct Options {
     /// Nodes that hold a shard
     #[arg(long, default_value_t = 1)]
     pub(crate) replicas: u32,
-    /// Break only this, of all that can be broken (`aeterna-chaos run --help` lists it), separated by commas
+    /// Only these faults, separated by commas; `aeterna-chaos run --help` lists them
     #[arg(long)]
     pub(crate) only: Option<String>,
-    /// Where the report goes; its plot goes beside it
+    /// File for the report; its plot is written beside it
     #[arg(long)]
     pub(crate) report: Option<PathBuf>,
+    /// Built `aeterna` and `aeterna-chaos`, instead of a new build
+    #[arg(long, num_args = 2, value_name = "FILE", hide = true)]
+    programs: Vec<PathBuf>,
 }
 
 /// Checks the requirements in advance: programs, and the permission to create networks.
@@ -65,19 +67,18 @@ pub(crate) fn prepare() -> Result<()> {
     tools::debian_program(&IP)?;
     // The network disappears with the thread that created it.
     let tried = std::thread::spawn(new_network).join();
-    tried.map_err(|_| anyhow!("whoever tries panicked"))?
+    tried.map_err(|_| anyhow!("the test of network namespaces panicked"))?
 }
 
 /// Returns the short runs that are part of the tests. Each is a separate process, because a process cannot leave the
-/// new network. Call this before building: a build may replace this program's file, after which its path is unknown.
-pub(crate) fn short() -> Result<Vec<Command>> {
-    let program = std::env::current_exe()?;
-    let run = |[seed, minutes, replicas]: [&str; 3]| {
-        let mut command = as_account(None, &program);
+/// new network.
+pub(crate) fn short_runs(xtask: &Path, aeterna: &Path, chaos: &Path) -> [Command; 2] {
+    SHORT_RUNS.map(|[seed, minutes, replicas]| {
+        let mut command = as_account(None, xtask);
         command.args(["chaos", "--seed", seed, "--minutes", minutes, "--replicas", replicas]);
+        command.arg("--programs").args([aeterna, chaos]);
         command
-    };
-    Ok(SHORT_RUNS.map(run).into())
+    })
 }
 
 /// Builds the programs, and runs the test.
@@ -90,9 +91,13 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     Postgres::prepare()?;
     S3::prepare()?;
     section.done();
-    let section = children::section("building");
-    let [aeterna, chaos] = build_programs(&root, ["aeterna", "aeterna-chaos"])?;
-    section.done();
+    let (aeterna, chaos) = match options.programs.as_slice() {
+        [aeterna, chaos] => (aeterna.clone(), chaos.clone()),
+        _ => {
+            let built = build::everything(&root)?;
+            (built.program(build::AETERNA)?, built.program(PROGRAM)?)
+        }
+    };
     let report = options.report.as_ref().map(std::path::absolute).transpose()?;
     let folder = folder(&aeterna, options.seed)?;
     make_network()?;

@@ -8,12 +8,12 @@ use std::io::{BufRead, BufReader};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
+use parking_lot::Mutex;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
@@ -37,17 +37,13 @@ pub(crate) fn forward_signals() -> Result<()> {
             let again = interrupted().is_some();
             INTERRUPTED.store(u8::try_from(number).unwrap_or(1), Ordering::SeqCst);
             let signal = if again { Signal::SIGKILL } else { Signal::SIGTERM };
-            for group in groups().iter() {
+            for group in GROUPS.lock().iter() {
                 // The group may have just ended.
                 let _ = killpg(*group, signal);
             }
         }
     });
     Ok(())
-}
-
-fn groups() -> MutexGuard<'static, Vec<Pid>> {
-    GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Prints the title of a section, which structures long logs.
@@ -163,7 +159,7 @@ impl Running {
         if let Some(signal) = interrupted() {
             bail!("stopped by signal {signal}");
         }
-        let mut groups = groups();
+        let mut groups = GROUPS.lock();
         let child = command
             .process_group(0)
             .spawn()
@@ -231,7 +227,7 @@ impl Running {
 
     fn forget(&mut self) {
         self.ended = true;
-        groups().retain(|group| *group != self.group);
+        GROUPS.lock().retain(|group| *group != self.group);
     }
 }
 

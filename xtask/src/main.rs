@@ -5,6 +5,7 @@
 mod azure;
 mod bench;
 mod browser;
+mod build;
 mod chaos;
 mod check;
 mod children;
@@ -24,7 +25,6 @@ mod s3;
 mod secrets;
 mod servers;
 mod simulate;
-mod tally;
 mod test;
 mod tools;
 mod upgrade;
@@ -43,17 +43,17 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Set up what the tests need (PostgreSQL, an S3 server, git, ripgrep) and run all of them
+    /// Run all tests, with the servers that they need
     Test(test::Options),
-    /// Simulate the cluster in one thread, once a seed, with everything that can go wrong
+    /// Simulate a cluster and its faults in one thread, once for each seed
     Simulate(simulate::Options),
-    /// Read the tree and say what is wrong: format, lints, documentation, licences, links, fuzzing
+    /// Check format, lints, documentation, licences, links, fuzzing
     Check(check::Options),
-    /// Rewrite what `check` can put right by itself: the format of the code
+    /// Format the code
     Fix,
     /// Measure this engine and its peers side by side, and write docs/benchmarks.md
     Bench(Box<bench::Options>),
-    /// Break a cluster of real nodes for a while, and judge what its clients saw
+    /// Inject faults into a cluster of real nodes, and check what its clients saw
     Chaos(chaos::Options),
     /// Replace the nodes of a cluster of the last release, one after another, while it is used
     Upgrade(upgrade::Options),
@@ -65,7 +65,7 @@ enum Task {
     Package(package::Options),
     /// Install the Helm chart on a Kubernetes, and replace its pods under load
     Kubernetes(kubernetes::Options),
-    /// Run one program and write what it used to a file (the benchmark does this by itself)
+    /// Run a program for the benchmark, and write its use of resources to a file
     #[command(hide = true)]
     Measured(bench::Measured),
 }

@@ -1,20 +1,18 @@
 //! `cargo xtask simulate`: simulates the whole cluster in one thread, controlled by seeds.
 
-use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
-use crate::{children, paths, test};
+use crate::{build, children, paths};
 
 /// Name of the simulation's program.
 pub(crate) const PROGRAM: &str = "aeterna-simulation";
-/// Seeds that are simulated as part of the tests.
-const SEEDS_OF_TESTS: u64 = 300;
+/// The tests simulate the seeds that once found a fault, and some others.
+pub(crate) const ARGUMENTS_IN_TESTS: [&str; 3] = ["--regressions", "--seeds", "300"];
 /// Default number of seeds for this command.
 const SEEDS: u64 = 1_000;
 
-/// What `cargo xtask simulate` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
     /// How many seeds to simulate
@@ -34,7 +32,8 @@ pub(crate) struct Options {
 /// Simulates seeds, and fails if one fails.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
-    let program = build(&root)?;
+    let arguments = [&["test", "--test", "simulation", "--no-run"][..], &build::AS_TESTED].concat();
+    let program = build::run_cargo(&root, &arguments)?.program(PROGRAM)?;
     let mut command = Command::new(program);
     command.args(["--seeds", &options.seeds.to_string(), "--from", &options.from.to_string()]);
     for (flag, is_given) in [("--log", options.log), ("--twice", options.twice)] {
@@ -43,19 +42,4 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         }
     }
     children::run(&mut command)
-}
-
-/// Returns the simulation for the tests: the seeds that once found a fault, and some others.
-pub(crate) fn all(program: &Path) -> Command {
-    let mut command = Command::new(program);
-    command.args(["--regressions", "--seeds", &SEEDS_OF_TESTS.to_string()]);
-    command
-}
-
-fn build(root: &Path) -> Result<PathBuf> {
-    // With the same features as all tests, cargo can reuse their build.
-    let arguments = ["test", "--workspace", "--test", "simulation", "--no-run"];
-    test::build_and_find(root, &arguments)?
-        .remove(PROGRAM)
-        .with_context(|| format!("cargo built no program `{PROGRAM}`"))
 }

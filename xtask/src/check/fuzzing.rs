@@ -49,6 +49,9 @@ pub(super) fn check(root: &Path, seconds: u32, skip_unchanged: bool) -> Result<(
     };
     let listed = children::output(fuzz().arg("list"))?;
     children::run(fuzz().arg("build").arg("--target-dir").arg(&target))?;
+    if seconds == 0 {
+        return Ok(());
+    }
     for name in listed.split_whitespace() {
         let section = children::section(&format!("fuzz: {name}"));
         let found = target.join("corpus").join(name);

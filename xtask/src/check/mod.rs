@@ -15,7 +15,8 @@ use clap::ValueEnum;
 
 use crate::{children, paths};
 
-/// One thing to check.
+const FUZZ_SECONDS: u32 = 20;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Stage {
     /// `cargo fmt --check`
@@ -38,14 +39,13 @@ pub(crate) enum Stage {
     Fuzz,
 }
 
-/// What `cargo xtask check` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
     /// The stages to run; all of them when none is named
     #[arg(value_enum)]
     stages: Vec<Stage>,
-    /// How long each fuzz target runs, in seconds
-    #[arg(long, default_value_t = 20, value_name = "SECONDS")]
+    /// How long each fuzz target runs, in seconds; 0 only builds them
+    #[arg(long, default_value_t = FUZZ_SECONDS, value_name = "SECONDS")]
     fuzz_seconds: u32,
 }
 
@@ -73,6 +73,11 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
     println!("\n== all checks passed");
     Ok(())
+}
+
+/// Runs the fuzz targets, unless their code has passed before.
+pub(crate) fn fuzz_changed_code(root: &Path) -> Result<()> {
+    fuzzing::check(root, FUZZ_SECONDS, true)
 }
 
 /// Fixes problems that need no decision.

@@ -22,7 +22,7 @@ use crate::bench::cluster::world::{Backing, Size, World};
 use crate::postgres::Postgres;
 use crate::s3::S3;
 use crate::servers::Folder;
-use crate::{children, paths, test};
+use crate::{build, children, paths};
 
 const FOLDER_PREFIX: &str = "aeterna-drill-";
 /// Gives every node some shards, and copies of other nodes' shards.
@@ -61,7 +61,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
     let program = match &options.program {
         Some(program) => program.canonicalize().context("the program of --program")?,
-        None => test::build_binary(&root)?,
+        None => build::aeterna(&root)?,
     };
     let section = children::section("a cluster with backups");
     let folder = Folder::new(FOLDER_PREFIX)?;

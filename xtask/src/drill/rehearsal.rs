@@ -10,7 +10,7 @@ use super::bucket::BucketBackups;
 use super::database::DatabaseBackups;
 use crate::bench::cluster::node::Node;
 use crate::servers::as_account;
-use crate::{children, postgres, test};
+use crate::{build, children, postgres};
 
 const SCRIPTS: [&str; 2] = ["aeterna-bucket", "aeterna-drill"];
 /// Word that every repository of the cluster contains.
@@ -24,7 +24,7 @@ pub(super) struct Rehearsal {
 impl Rehearsal {
     pub(super) fn new(root: &Path, folder: PathBuf, program: &Path, key: &Path) -> Result<Self> {
         fs::create_dir_all(&folder)?;
-        fs::copy(program, folder.join(test::PROGRAM))?;
+        fs::copy(program, folder.join(build::AETERNA))?;
         fs::copy(key, folder.join("key"))?;
         for script in SCRIPTS {
             fs::copy(root.join("deploy/backup").join(script), folder.join(script))?;

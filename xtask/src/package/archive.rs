@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use anyhow::Result;
-use flate2::{Compression, GzBuilder};
+use flate2::GzBuilder;
 use tar::{Builder, EntryType, Header};
 
 use super::contents::{Contents, File, VERSION};
@@ -31,22 +31,22 @@ pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
     for (name, page) in &contents.man_pages {
         files.push(file(&format!("man/man1/{name}"), 0o644, page));
     }
-    tar_gz(&files, contents.time)
+    tar_gz(&files, contents)
 }
 
 /// Returns an archive of files and their folders, all owned by root.
-pub(super) fn tar_gz(files: &[File], time: u32) -> Result<Vec<u8>> {
+pub(super) fn tar_gz(files: &[File], contents: &Contents) -> Result<Vec<u8>> {
     let header = |kind, mode, size: usize| {
         let mut header = Header::new_gnu();
         header.set_entry_type(kind);
         header.set_mode(mode);
         header.set_uid(0);
         header.set_gid(0);
-        header.set_mtime(time.into());
+        header.set_mtime(contents.time.into());
         header.set_size(size as u64);
         header
     };
-    let compressed = GzBuilder::new().mtime(0).write(Vec::new(), Compression::default());
+    let compressed = GzBuilder::new().mtime(0).write(Vec::new(), contents.compression);
     let mut archive = Builder::new(compressed);
     let mut folders = std::collections::BTreeSet::new();
     for file in files {

@@ -49,10 +49,11 @@ pub(super) struct Contents {
     pub(super) removing: String,
     /// Time of the last commit, in seconds since 1970. The same sources therefore give the same packages.
     pub(super) time: u32,
+    pub(super) compression: Compression,
 }
 
 impl Contents {
-    pub(super) fn of(program: &Path) -> Result<Self> {
+    pub(super) fn of(program: &Path, compression: Compression) -> Result<Self> {
         let root = paths::workspace()?;
         let printed = program::output(program, &["--version"])?;
         if printed.trim() != format!("aeterna {VERSION}") {
@@ -88,6 +89,7 @@ impl Contents {
             installed: script("deploy/packages/installed.sh")?,
             removing: script("deploy/packages/removing.sh")?,
             time: time.trim().parse().context("git gives no time for the last commit")?,
+            compression,
         })
     }
 

@@ -36,8 +36,8 @@ pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
     let mut package = Builder::new(Vec::new());
     for (name, bytes) in [
         ("debian-binary", b"2.0\n".to_vec()),
-        ("control.tar.gz", tar_gz(&controls, contents.time)?),
-        ("data.tar.gz", tar_gz(&files, contents.time)?),
+        ("control.tar.gz", tar_gz(&controls, contents)?),
+        ("data.tar.gz", tar_gz(&files, contents)?),
     ] {
         let mut header = Header::new(name.into(), bytes.len() as u64);
         header.set_mode(0o100_644);

@@ -10,13 +10,17 @@ mod wheel;
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context, Result};
+use flate2::Compression;
 use sha2::{Digest, Sha256};
 
 use self::contents::Contents;
+pub(crate) use self::trial::prepare as prepare_trial;
+use crate::children;
+use crate::servers::Folder;
 
-/// What `cargo xtask package` takes.
 #[derive(clap::Args)]
 pub(crate) struct Options {
     /// Folder to write the packages into
@@ -36,11 +40,19 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         Some(program) => program.clone(),
         None => program::build()?,
     };
-    let packages = make(&program, &options.out)?;
+    let packages = make(&program, &options.out, Compression::default())?;
     for file in packages.all() {
         println!("{} ({} MB)", file.display(), fs::metadata(file)?.len() / 1_000_000);
     }
     if options.is_tried { trial::each(&packages) } else { Ok(()) }
+}
+
+/// Makes packages of an unoptimised program, and tries each. They are not compressed, which would take minutes.
+pub(crate) fn try_debug_build(program: &Path) -> Result<()> {
+    let folder = Folder::new("aeterna-debug-packages-")?;
+    let stripped = folder.join("aeterna");
+    children::run(Command::new("strip").arg("-o").arg(&stripped).arg(program))?;
+    trial::each(&make(&stripped, &folder, Compression::none())?)
 }
 
 /// Paths of the packages.
@@ -57,8 +69,8 @@ impl Packages {
     }
 }
 
-fn make(program: &Path, folder: &Path) -> Result<Packages> {
-    let contents = Contents::of(program)?;
+fn make(program: &Path, folder: &Path, compression: Compression) -> Result<Packages> {
+    let contents = Contents::of(program, compression)?;
     fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     let mut checksums = String::new();
     let mut write = |name: String, bytes: Vec<u8>| {

@@ -16,7 +16,11 @@ pub(super) fn name(_: &Contents) -> String {
 }
 
 pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
-    let config = BuildConfig::v4().compression(COMPRESSION).source_date(contents.time);
+    let compression = match contents.compression.level() {
+        0 => CompressionWithLevel::None,
+        _ => COMPRESSION,
+    };
+    let config = BuildConfig::v4().compression(compression).source_date(contents.time);
     let mut package =
         PackageBuilder::new("aeterna", VERSION, LICENSE, std::env::consts::ARCH, SUMMARY);
     let (major, minor) = contents.glibc;

@@ -29,6 +29,12 @@ const MMDEBSTRAP: DebianProgram = DebianProgram {
 const RPM: DebianProgram =
     DebianProgram { program: "rpm", package: "rpm", needed_for: "the test of the RPM package" };
 
+/// Installs the programs and the minimal Debian that the trials need.
+pub(crate) fn prepare() -> Result<()> {
+    tools::debian_program(&RPM)?;
+    minimal_debian().map(drop)
+}
+
 pub(super) fn each(packages: &Packages) -> Result<()> {
     let folder = Folder::new(FOLDER_PREFIX)?;
     let system = FreshSystem { archive: minimal_debian()?, folder: folder.join("system") };
@@ -69,6 +75,7 @@ pub(super) fn each(packages: &Packages) -> Result<()> {
 fn minimal_debian() -> Result<PathBuf> {
     let archive = paths::cache()?.join("tools").join(format!("debian-{RELEASE}.tar"));
     if !archive.is_file() {
+        fs::create_dir_all(paths::cache()?.join("tools"))?;
         let mmdebstrap = tools::debian_program(&MMDEBSTRAP)?;
         let partial = archive.with_extension(format!("partial-{}.tar", std::process::id()));
         println!("installing a minimal Debian into {}", archive.display());

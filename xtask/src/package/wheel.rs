@@ -43,8 +43,12 @@ pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
         "Wheel-Version: 1.0\nGenerator: cargo xtask package\nRoot-Is-Purelib: false\nTag: {}\n",
         tag(contents)
     );
+    let method = match contents.compression.level() {
+        0 => CompressionMethod::Stored,
+        _ => CompressionMethod::Deflated,
+    };
     let mut archive =
-        Archive { zip: ZipWriter::new(Cursor::new(Vec::new())), record: String::new() };
+        Archive { method, zip: ZipWriter::new(Cursor::new(Vec::new())), record: String::new() };
     archive.add(&format!("{NAME}-{VERSION}.data/scripts/aeterna"), 0o755, &contents.program)?;
     archive.add(&format!("{about}/licenses/LICENSE"), 0o644, &contents.license)?;
     archive.add(&format!("{about}/METADATA"), 0o644, metadata.as_bytes())?;
@@ -57,6 +61,7 @@ pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
 }
 
 struct Archive {
+    method: CompressionMethod,
     zip: ZipWriter<Cursor<Vec<u8>>>,
     /// List of files with their checksums and sizes.
     record: String,
@@ -65,9 +70,8 @@ struct Archive {
 impl Archive {
     fn add(&mut self, path: &str, mode: u32, bytes: &[u8]) -> Result<()> {
         // Files have the default time of zip archives, so that the same sources give the same package.
-        let options = SimpleFileOptions::default()
-            .compression_method(CompressionMethod::Deflated)
-            .unix_permissions(mode);
+        let options =
+            SimpleFileOptions::default().compression_method(self.method).unix_permissions(mode);
         self.zip.start_file(path, options)?;
         self.zip.write_all(bytes)?;
         let checksum = URL_SAFE_NO_PAD.encode(Sha256::digest(bytes));

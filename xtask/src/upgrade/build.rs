@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::{children, test};
+use crate::{build, children};
 
 /// Start of the profiles in a manifest, which are its last part.
 const PROFILES: &str = "\n[profile.";
@@ -50,9 +50,8 @@ pub(super) fn program_of(root: &Path, folder: &Path, commit: &str) -> Result<Pat
     let target = folder.parent().context("a target folder without a parent")?;
     let target = target.to_str().context("the path of the target folder is not UTF-8")?;
     let arguments =
-        ["build", "--locked", "--workspace", "--bin", test::PROGRAM, "--target-dir", target];
-    let mut built = test::build_and_find(&tree, &arguments)?;
-    let built = built.remove(test::PROGRAM).context("cargo built no program `aeterna`")?;
+        ["build", "--locked", "--workspace", "--bin", build::AETERNA, "--target-dir", target];
+    let built = build::run_cargo(&tree, &arguments)?.program(build::AETERNA)?;
     fs::copy(built, &program)?;
     fs::remove_dir_all(&tree)?;
     Ok(program)

@@ -14,7 +14,7 @@ use self::repositories::Repositories;
 use crate::bench::cluster::load::Rotation;
 use crate::bench::cluster::world::{Backing, Size, World};
 use crate::bench::http::Client;
-use crate::{children, paths, test};
+use crate::{children, paths};
 
 const LAST_RELEASE: &str = "d2f86e0";
 /// Gives every node some shards, and copies of other nodes' shards.
@@ -47,7 +47,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let section = children::section("building");
     let folder = build::folder(&root)?;
     let old = build::program_of(&root, &folder, &options.from)?;
-    let new = test::build_binary(&root)?;
+    let new = crate::build::aeterna(&root)?;
     section.done();
     let section = children::section("a cluster of the last release");
     let world = World::start(&old, &folder.join("cluster"), Backing::servers()?, SIZE)?;

@@ -1,12 +1,12 @@
 //! Searches at a steady rate during changes of the cluster, and compares each answer with the one from before.
 
 use std::net::SocketAddr;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{MutexGuard, PoisonError};
+
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 
 use super::results::Served;
@@ -170,7 +170,7 @@ pub(super) fn while_searching<T>(
         outcome
     })?;
     let wanted = load.begun.elapsed().as_secs_f64() * f64::from(PER_SECOND);
-    let seen = load.seen.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let seen = load.seen.into_inner();
     let searches = seen.times.len() + seen.failed;
     if (searches as f64) < wanted * LEAST_OF_RATE {
         println!("warning: {searches} searches were asked instead of {wanted:.0}: clients waited");
@@ -253,7 +253,7 @@ impl Load<'_> {
     }
 
     fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        self.seen.lock()
     }
 }
 

@@ -4,9 +4,10 @@ use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 
 use anyhow::{Context, Result, bail};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
@@ -107,7 +108,7 @@ impl Forge {
     /// Adds a comment to an issue, and sends the webhook message to the server.
     pub(super) fn comment(&self, client: &Client, issue: u64, text: &str) -> Result<()> {
         let now = time::OffsetDateTime::now_utc().unix_timestamp();
-        let mut comments = self.shared.comments.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut comments = self.shared.comments.lock();
         comments.insert(issue, (now, text.to_owned()));
         drop(comments);
         let all = client.get("/api/v1/connections", &[])?.json()?;
@@ -196,7 +197,7 @@ impl Shared {
                     Some(_) if page > 1 => Vec::new(),
                     Some(since) => {
                         let since = since.replace("%3A", ":");
-                        let comments = self.comments.lock().unwrap_or_else(PoisonError::into_inner);
+                        let comments = self.comments.lock();
                         let new = comments.iter().filter(|(_, (at, _))| text_of(*at) >= since);
                         let changed: Vec<u64> = new.map(|(number, _)| *number).collect();
                         drop(comments);
@@ -223,7 +224,7 @@ impl Shared {
             chance.words(count)
         };
         let created = FIRST + number as i64 * EVERY;
-        let comments = self.comments.lock().unwrap_or_else(PoisonError::into_inner);
+        let comments = self.comments.lock();
         let later = comments.get(&number).map(|(at, _)| *at);
         let labels = ["kind/bug", "kind/feature", "area/parser", "area/ui"];
         json!({
@@ -240,7 +241,7 @@ impl Shared {
         let mut chance = Chance(number << 32);
         let comment = |text: String, at| json!({"body": text, "created_at": text_of(at), "user": {"login": "user1"}});
         let mut all = vec![comment(chance.words(40), FIRST)];
-        let comments = self.comments.lock().unwrap_or_else(PoisonError::into_inner);
+        let comments = self.comments.lock();
         all.extend(comments.get(&number).map(|(at, text)| comment(text.clone(), *at)));
         Value::Array(all)
     }

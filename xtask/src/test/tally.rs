@@ -1,10 +1,11 @@
 //! Runs tests, and adds up their results.
 
-use std::process::{Command, ExitStatus};
-use std::sync::{Mutex, PoisonError, mpsc};
-use std::time::Instant;
+use std::process::{Command, ExitStatus, Output};
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
+use parking_lot::Mutex;
 
 use crate::children;
 
@@ -13,7 +14,7 @@ const AT_ONCE: usize = 4;
 
 /// Totals of all test binaries.
 #[derive(Default, Debug, PartialEq)]
-pub(crate) struct Tally {
+pub(super) struct Tally {
     passed: u64,
     failed: u64,
     ignored: u64,
@@ -21,9 +22,49 @@ pub(crate) struct Tally {
     broken: Vec<String>,
 }
 
+/// A command that has ended, and whose output has not been shown.
+pub(super) struct Captured {
+    title: &'static str,
+    command: Command,
+    output: Output,
+    duration: Duration,
+}
+
+/// Runs the commands one after another.
+pub(super) fn capture_each(commands: Vec<(&'static str, Command)>) -> Vec<Result<Captured>> {
+    let capture = |(title, mut command)| {
+        let started = Instant::now();
+        let output = children::any_output(&mut command)?;
+        Ok(Captured { title, command, output, duration: started.elapsed() })
+    };
+    commands.into_iter().map(capture).collect()
+}
+
 impl Tally {
+    /// Prints the output of a command, and counts its tests.
+    pub(super) fn report(&mut self, run: &Captured) -> Result<()> {
+        let Captured { title, command, output, duration } = run;
+        let text = String::from_utf8_lossy(&output.stdout);
+        println!("\n== {title}\n{}{text}", String::from_utf8_lossy(&output.stderr));
+        println!("-- {title}, in the background: {}", children::seconds(*duration));
+        let failed = self.failed;
+        text.lines().for_each(|line| self.add(line));
+        self.ended(command, output.status, failed)
+    }
+
+    /// Records a failure, so that the remaining tests still run. Only an interruption is returned.
+    pub(super) fn note(&mut self, outcome: Result<()>) -> Result<()> {
+        match outcome {
+            Err(error) if children::interrupted().is_none() => {
+                self.broken.push(format!("{error:#}"));
+                Ok(())
+            }
+            other => other,
+        }
+    }
+
     /// Runs tests with visible output.
-    pub(crate) fn run(&mut self, command: &mut Command) -> Result<()> {
+    pub(super) fn run(&mut self, command: &mut Command) -> Result<()> {
         let failed = self.failed;
         let status = children::run_by_line(command, |line| {
             println!("{line}");
@@ -33,10 +74,10 @@ impl Tally {
     }
 
     /// Runs several tests at the same time. Their output is only shown if they fail.
-    pub(crate) fn run_beside_each_other(&mut self, commands: Vec<Command>) -> Result<()> {
+    pub(super) fn run_concurrently(&mut self, commands: Vec<Command>) -> Result<()> {
         let total = commands.len();
         let queue = Mutex::new(commands);
-        let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        let next = || queue.lock().pop();
         let (sender, ended) = mpsc::channel();
         std::thread::scope(|scope| {
             for _ in 0..AT_ONCE {
@@ -75,15 +116,10 @@ impl Tally {
     /// Records the end of a run. If it failed although no test did, it counts as broken. `failed` is the number of
     /// failed tests before the run.
     fn ended(&mut self, command: &Command, status: ExitStatus, failed: u64) -> Result<()> {
-        if let Err(error) = children::succeeded(command, status) {
-            if children::interrupted().is_some() {
-                return Err(error);
-            }
-            if self.failed == failed {
-                self.broken.push(format!("{error:#}"));
-            }
+        if self.failed > failed && children::interrupted().is_none() {
+            return Ok(());
         }
-        Ok(())
+        self.note(children::succeeded(command, status))
     }
 
     /// Adds a result line such as `test result: ok. 3 passed; 0 failed; 0 ignored; 0 measured; …`.
@@ -111,7 +147,7 @@ impl Tally {
     }
 
     /// Prints the totals, and fails unless all tests have run and passed.
-    pub(crate) fn conclude(self, started: Instant) -> Result<()> {
+    pub(super) fn conclude(self, started: Instant) -> Result<()> {
         println!("\n== all tests: {}", children::seconds(started.elapsed()));
         for problem in &self.broken {
             println!("{problem}");
@@ -160,7 +196,23 @@ mod tests {
     }
 
     #[test]
-    fn runs_beside_each_other_all_count() {
+    fn background_commands_count_and_can_fail_the_run() {
+        let shell = |script: &str| {
+            let mut command = Command::new("sh");
+            command.args(["-c", script]);
+            ("title", command)
+        };
+        let passes = "echo 'test result: ok. 2 passed; 0 failed; 0 ignored'";
+        let mut tally = Tally::default();
+        for run in capture_each(vec![shell("exit 1"), shell(passes)]) {
+            tally.report(&run.unwrap()).unwrap();
+        }
+        assert_eq!((tally.passed, tally.broken.len()), (2, 1));
+        assert!(tally.conclude(Instant::now()).is_err());
+    }
+
+    #[test]
+    fn concurrent_runs_all_count() {
         let run = |script: &str| {
             let mut command = Command::new("sh");
             command.args(["-c", script]);
@@ -170,7 +222,7 @@ mod tests {
         let fails = "echo 'test result: FAILED. 1 passed; 1 failed; 0 ignored'; exit 101";
         let scripts = [passes, fails, "kill -SEGV $$", passes, passes, passes];
         let mut tally = Tally::default();
-        tally.run_beside_each_other(scripts.map(run).into()).unwrap();
+        tally.run_concurrently(scripts.map(run).into()).unwrap();
         assert_eq!((tally.passed, tally.failed, tally.broken.len()), (9, 1, 1));
     }
 }

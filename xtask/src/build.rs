@@ -1,0 +1,129 @@
+//! Runs cargo, and finds the programs that it has built.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result};
+use serde::Deserialize;
+
+use crate::children;
+
+/// Name of the server's program.
+pub(crate) const AETERNA: &str = "aeterna";
+
+/// Selects the packages and features of all tests. Another selection would build some crates a second time. Fail points
+/// and known mistakes do nothing until a test turns them on.
+pub(crate) const AS_TESTED: [&str; 3] = [
+    "--workspace",
+    "--features",
+    "aeterna-index/failpoints,aeterna-repo/failpoints,aeterna-simulation/mistakes",
+];
+
+/// The executables of a build.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Artifacts {
+    programs: BTreeMap<String, PathBuf>,
+    pub(crate) tests: Vec<TestProgram>,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TestProgram {
+    /// Folder of its package, in which cargo would run it.
+    pub(crate) package: PathBuf,
+    pub(crate) name: String,
+    pub(crate) path: PathBuf,
+}
+
+/// Cargo's message about a built executable.
+#[derive(Deserialize)]
+struct Message {
+    executable: PathBuf,
+    manifest_path: PathBuf,
+    target: Target,
+    profile: Profile,
+}
+
+#[derive(Deserialize)]
+struct Target {
+    name: String,
+}
+
+#[derive(Deserialize)]
+struct Profile {
+    test: bool,
+}
+
+impl Artifacts {
+    pub(crate) fn program(&self, name: &str) -> Result<PathBuf> {
+        self.programs.get(name).cloned().with_context(|| format!("cargo built no program `{name}`"))
+    }
+
+    fn add(&mut self, line: &str) {
+        let Ok(Message { executable, mut manifest_path, target, profile }) =
+            serde_json::from_str(line)
+        else {
+            return;
+        };
+        if profile.test {
+            manifest_path.pop();
+            self.tests.push(TestProgram {
+                package: manifest_path,
+                name: target.name,
+                path: executable,
+            });
+        } else {
+            self.programs.insert(target.name, executable);
+        }
+    }
+}
+
+/// Builds every program and every test of the workspace.
+pub(crate) fn everything(root: &Path) -> Result<Artifacts> {
+    run_cargo(root, &[&["build", "--all-targets"][..], &AS_TESTED].concat())
+}
+
+/// Builds the server alone, without optimisation.
+pub(crate) fn aeterna(root: &Path) -> Result<PathBuf> {
+    run_cargo(root, &["build", "--workspace", "--bin", AETERNA])?.program(AETERNA)
+}
+
+pub(crate) fn run_cargo(root: &Path, arguments: &[&str]) -> Result<Artifacts> {
+    let mut command = Command::new("cargo");
+    command.current_dir(root).args(arguments).arg("--message-format=json-render-diagnostics");
+    let mut artifacts = Artifacts::default();
+    let status = children::run_by_line(&mut command, |line| artifacts.add(line))?;
+    children::succeeded(&command, status)?;
+    artifacts.tests.sort();
+    artifacts.tests.dedup();
+    Ok(artifacts)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn programs_and_their_tests_are_kept_apart() {
+        let message = |test: bool, executable: Option<&str>| {
+            serde_json::json!({"reason": "compiler-artifact", "executable": executable,
+                "manifest_path": "/w/node/Cargo.toml", "target": {"name": "aeterna"},
+                "profile": {"test": test}})
+            .to_string()
+        };
+        let mut artifacts = Artifacts::default();
+        artifacts.add(&message(false, None));
+        artifacts.add("warning: text");
+        assert_eq!(artifacts, Artifacts::default());
+
+        artifacts.add(&message(false, Some("/t/aeterna")));
+        artifacts.add(&message(true, Some("/t/deps/aeterna-1")));
+        assert_eq!(artifacts.program("aeterna").unwrap(), Path::new("/t/aeterna"));
+        let test = TestProgram {
+            package: "/w/node".into(),
+            name: "aeterna".into(),
+            path: "/t/deps/aeterna-1".into(),
+        };
+        assert_eq!(artifacts.tests, [test]);
+    }
+}
