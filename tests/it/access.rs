@@ -361,6 +361,21 @@ fn every_node_of_a_cluster_knows_the_caller_and_the_policies() {
         assert_eq!(cli(node, ann, &["repo", "sync", "owner/shop"]).code, 2);
         assert_eq!(cli(node, "aet_0_0", &["search", "needle"]).code, 2);
     }
+
+    let bob = cli(
+        0,
+        ADMINISTRATOR,
+        &["token", "create", "y", "--principal", "bob", "--role", "developer"],
+    );
+    let bob = bob.stdout.trim();
+    let statuses = || [0, 1, 2].map(|node| cli(node, bob, &["search", "needle"]).code);
+    assert_eq!(statuses(), [0; 3]);
+    let listed = cli(1, bob, &["token", "list", "--json"]);
+    let listed: Value = serde_json::from_str(&listed.stdout).unwrap();
+    let id = listed["tokens"][0]["id"].as_str().unwrap();
+    assert_eq!(cli(1, ADMINISTRATOR, &["token", "revoke", id]).code, 0);
+    assert_eq!(statuses(), [2; 3], "a token that one node has revoked is refused by all");
+
     let file = folder.path().join("none.cedar");
     std::fs::write(
         &file,
