@@ -113,22 +113,22 @@ impl ManagerConfig {
             base_path: data.join("repositories"),
             index_path: data.join("index"),
             database: DatabaseUrl::sqlite(&data.join("catalog.db")),
-            database_connections: defaults::DATABASE_CONNECTIONS,
-            shards: defaults::SHARDS,
+            database_connections: 8,
+            shards: 16,
             index: ShardOptions::default(),
-            workers: defaults::WORKERS,
+            workers: 2,
             git: GitConfig::default(),
             retry: RetryConfig::default(),
             disk_full_pause: Duration::from_secs(30),
-            disk_critical_percent: defaults::DISK_CRITICAL_PERCENT,
+            disk_critical_percent: 98,
             disk_look_every: Duration::from_secs(5),
             disk: DiskProbe::default(),
             sync_interval: None,
-            max_revisions: defaults::MAX_REVISIONS,
+            max_revisions: 10_000,
             batch_entries: 1_000_000,
             max_events: 500,
             indexed: Observer::default(),
-            history_commits: defaults::HISTORY_COMMITS,
+            history_commits: 2_000_000,
             background_nice: 15,
             cluster: None,
         }
@@ -264,12 +264,12 @@ impl Default for GitConfig {
             ssh_program: PathBuf::from("ssh"),
             git_program: PathBuf::from("git"),
             bundle_timeout: Duration::from_secs(3600),
-            fetch_timeout: Duration::from_secs(defaults::FETCH_TIMEOUT_SECONDS),
-            connect_timeout: Duration::from_secs(defaults::CONNECT_TIMEOUT_SECONDS),
-            stall_timeout: Duration::from_secs(defaults::STALL_TIMEOUT_SECONDS),
-            max_repository_bytes: defaults::MAX_REPOSITORY_BYTES,
-            max_files: defaults::MAX_FILES,
-            max_file_bytes: defaults::MAX_FILE_RESPONSE_BYTES,
+            fetch_timeout: Duration::from_secs(2 * 3600),
+            connect_timeout: Duration::from_secs(20),
+            stall_timeout: Duration::from_secs(60),
+            max_repository_bytes: 64 << 30,
+            max_files: 5_000_000,
+            max_file_bytes: 32 << 20,
             delta_cache_bytes: 48 << 20,
         }
     }
@@ -285,11 +285,7 @@ pub struct RetryConfig {
 
 impl Default for RetryConfig {
     fn default() -> Self {
-        Self {
-            attempts: defaults::ATTEMPTS,
-            first: Duration::from_secs(5),
-            longest: Duration::from_secs(1800),
-        }
+        Self { attempts: 8, first: Duration::from_secs(5), longest: Duration::from_secs(1800) }
     }
 }
 

@@ -283,7 +283,7 @@ impl Host {
         added.map_err(|error| format!("{error:?}"))
     }
 
-    /// Searches a shard for a caller that knows at least epoch `newest`, like `node::gather::held`. The database is
+    /// Searches a shard for a caller that knows at least epoch `newest`, like `node::gather`. The database is
     /// asked after the search has begun, so the result shows whether a copy is complete.
     pub async fn read(&self, shard: u32, newest: u64) -> Result<ReadResult, String> {
         let rows = match self.shards.searched_copy(shard) {

@@ -136,10 +136,10 @@ settings! {
     disk_high_percent: u64 = 90, "cluster.disk_high_percent", "AETERNA_CLUSTER_DISK_HIGH_PERCENT", Some((1, 100));
     /// Interval, in milliseconds, at which a replica checks for new uploads of its shard's owner. Idle shards
     /// are checked less often, down to every fifth time.
-    follow_every_ms: u64 = 1000, "cluster.follow_every_ms", "AETERNA_CLUSTER_FOLLOW_EVERY_MS", Some((100, 60_000));
+    follow_every_ms: u64 = aeterna_repo::defaults::FOLLOW_EVERY_MS, "cluster.follow_every_ms", "AETERNA_CLUSTER_FOLLOW_EVERY_MS", Some((100, 60_000));
     /// Size, in bytes, of the contents of one index part. A larger repository, counted over all its indexed
     /// revisions, is split into parts on several nodes and searched as one.
-    part_bytes: u64 = 4 << 30, "cluster.part_bytes", "AETERNA_CLUSTER_PART_BYTES", Some((1024, 1 << 50));
+    part_bytes: u64 = aeterna_repo::defaults::PART_BYTES, "cluster.part_bytes", "AETERNA_CLUSTER_PART_BYTES", Some((1024, 1 << 50));
     /// Milliseconds without a response after which a search continues without another node.
     peer_timeout_ms: u64 = 2000, "cluster.peer_timeout_ms", "AETERNA_CLUSTER_PEER_TIMEOUT_MS", Some((100, 600_000));
     /// Milliseconds without results after which a search may ask another holder of the same shards, if the node

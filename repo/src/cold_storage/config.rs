@@ -5,8 +5,6 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::defaults;
-
 /// Location of cold storage. `Debug` shows no secret.
 #[derive(Clone, PartialEq, Eq)]
 pub enum ColdStorageConfig {
@@ -103,7 +101,7 @@ pub struct ColdLimits {
 impl Default for ColdLimits {
     fn default() -> Self {
         Self {
-            call_timeout: Duration::from_secs(defaults::COLD_CALL_TIMEOUT_SECONDS),
+            call_timeout: Duration::from_secs(30),
             attempts: 4,
             first_wait: Duration::from_millis(200),
             calls: 16,
