@@ -6,13 +6,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::Random;
 use anyhow::Result;
 use serde_json::{Value, json};
 
 use crate::history::{Answer, Call, Entry, FoundFiles, Operation, Span};
 use crate::http::{Reply, Request, escape};
 use crate::node::Node;
-use crate::random::Random;
 use crate::remotes::{self, Remote};
 use crate::testbed::Testbed;
 
@@ -112,10 +112,10 @@ fn found(body: &Value) -> Answer {
 /// Searches until the end of the run.
 pub(crate) fn search(world: &Arc<Testbed>, client: &str, mut random: Random) {
     while !world.is_over() {
-        let node = &world.nodes[random.index_of(world.nodes.len())];
+        let node = &world.nodes[random.index(world.nodes.len())];
         let call = Call::Search { require_complete: random.percent(30) };
         send_request(world, client, node, call, "");
-        world.pause(random.within(20, 250));
+        world.pause(random.between(20, 250));
     }
 }
 
@@ -171,7 +171,7 @@ impl<'a> Writer<'a> {
                 self.remotes.push((remote, Step::Adding));
                 self.retry(world, last);
             } else if last > 0 {
-                let place = self.random.index_of(last);
+                let place = self.random.index(last);
                 if choice > 92 && self.remotes[place].1 == Step::Added {
                     self.remotes[place].1 = Step::Removing;
                 }
@@ -180,7 +180,7 @@ impl<'a> Writer<'a> {
                     Step::Adding | Step::Removing => self.retry(world, place),
                 }
             }
-            world.pause(self.random.within(50, 600));
+            world.pause(self.random.between(50, 600));
         }
         let remotes = self.remotes.into_iter().map(|(remote, _)| remote).collect();
         Ok(WriterState { remotes, gone: self.gone })
@@ -231,12 +231,12 @@ impl<'a> Writer<'a> {
             if matches!(shown, Answer::Shown { state, .. } if state == "ready") {
                 return;
             }
-            world.pause(self.random.within(50, 300));
+            world.pause(self.random.between(50, 300));
         }
     }
 
     fn send_request(&mut self, world: &Testbed, call: Call, url: &str) -> Answer {
-        let node = &world.nodes[self.random.index_of(world.nodes.len())];
+        let node = &world.nodes[self.random.index(world.nodes.len())];
         send_request(world, &self.client, node, call, url)
     }
 }

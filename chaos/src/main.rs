@@ -13,7 +13,6 @@ mod network;
 mod node;
 mod observer;
 mod plot;
-mod random;
 mod remotes;
 mod report;
 mod run;

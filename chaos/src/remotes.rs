@@ -5,10 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use aeterna_testkit::Random;
 use anyhow::{Context, Result, bail};
 
 use crate::history::{Entry, FoundFiles, History, Push, Span};
-use crate::random::Random;
 
 /// Text that each searched file has, and no other.
 pub(crate) const MARK: &str = "chaosmark";

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::Random;
 use anyhow::{Context, Result, anyhow};
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
@@ -14,7 +15,6 @@ use crate::check::{self, Rules};
 use crate::clients::{self, Writer, WriterState};
 use crate::faults::{self, Schedule};
 use crate::history::{Entry, clock};
-use crate::random::Random;
 use crate::servers::Server;
 use crate::testbed::{Plan, SHARDS, Testbed};
 use crate::{Options, final_requests, network, observer, report};

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use aeterna_repo::catalog::Fence;
+use aeterna_testkit::Random;
 use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::time::sleep;
@@ -16,7 +17,6 @@ use crate::checker::Checker;
 use crate::machine::Clock;
 use crate::network::Link;
 use crate::node::{Move, ShardRequest, ShardResponse, Size};
-use crate::rng::Rng;
 
 const CLIENTS: usize = 3;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
@@ -36,7 +36,7 @@ impl Clients {
         size: Size,
         checker: &Arc<Checker>,
         clock: &Clock,
-        rng: &mut Rng,
+        rng: &mut Random,
     ) -> Arc<Self> {
         let calls = Calls::new(size.nodes, 1, Arc::clone(link));
         let clients = Arc::new(Self {
@@ -119,7 +119,7 @@ impl Clients {
         answered.ok()
     }
 
-    async fn run(self: Arc<Self>, mut rng: Rng) {
+    async fn run(self: Arc<Self>, mut rng: Random) {
         while self.is_running.load(Ordering::Relaxed) {
             sleep(rng.millis(100, 1_500)).await;
             let through = rng.index(self.size.nodes);
@@ -146,7 +146,7 @@ impl Clients {
         self.checker.log(|| format!("{wanted:?} through node {through}: {message}"));
     }
 
-    async fn operate(self: Arc<Self>, mut rng: Rng) {
+    async fn operate(self: Arc<Self>, mut rng: Random) {
         let most = rng.between(1_500, 8_000);
         while self.is_running.load(Ordering::Relaxed) {
             sleep(rng.millis(500, most)).await;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use aeterna_cluster::consensus::{RaftNode, Status};
 use aeterna_cluster::name::NodeName;
 use aeterna_cluster::shard_map::{Shard, ShardMap};
+use aeterna_testkit::Random;
 use anyhow::Context;
 use object_store::memory::InMemory;
 use parking_lot::Mutex;
@@ -21,7 +22,6 @@ use crate::network;
 use crate::node::{self, KnownClaim, RunningNode, Setup, Size};
 use crate::recovery::Survivor;
 use crate::remote::Remote;
-use crate::rng::Rng;
 use crate::shutdown::ShutdownPhase;
 use crate::store::{Bucket, Store};
 
@@ -80,7 +80,7 @@ pub struct Cluster {
     pub checker: Arc<Checker>,
     pub clients: Arc<Clients>,
     pub size: Size,
-    pub rng: Rng,
+    pub rng: Random,
     recoveries: u32,
     client_clock: Clock,
     tables: Arc<Database>,
@@ -105,7 +105,7 @@ impl Cluster {
     /// # Errors
     /// When the real machine cannot run the simulation.
     pub fn new(seed: u64) -> anyhow::Result<Self> {
-        let mut rng = Rng::new(seed);
+        let mut rng = Random::new(seed);
         let size = Size {
             nodes: usize::try_from(rng.between(3, 5))?,
             shards: u32::try_from(rng.between(2, 6))?,
@@ -114,7 +114,7 @@ impl Cluster {
         };
         let folder = folder()?;
         let mut network = turmoil::Builder::new()
-            .rng_seed(rng.next())
+            .rng_seed(rng.next_u64())
             .tick_duration(TICK)
             .simulation_duration(Duration::from_secs(100_000))
             .min_message_latency(Duration::from_millis(1))
@@ -129,7 +129,7 @@ impl Cluster {
         let clients = Clients::start(link, size, &checker, &client_clock, &mut rng);
         let slots = links.into_iter().take(size.nodes).enumerate().map(|(number, link)| {
             let path = folder.path().join(network::host_name(number));
-            let token = rng.next();
+            let token = rng.next_u64();
             NodeSlot {
                 machine: Machine::new(link, path, rng.fork()),
                 life: shared(None),
@@ -251,7 +251,7 @@ impl Cluster {
         drop(life);
         if with_disks {
             place.machine.lose_disks()?;
-            let token = self.rng.next();
+            let token = self.rng.next_u64();
             *place.known.lock() = KnownClaim { token, claim: None };
         }
         Ok(())

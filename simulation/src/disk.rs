@@ -6,11 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::Pace;
+use aeterna_testkit::Random;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use redb::StorageBackend;
-
-use crate::rng::Rng;
 
 /// The disk writes each sector completely or not at all.
 const SECTOR: usize = 512;
@@ -66,7 +65,7 @@ impl fmt::Debug for Disk {
 impl Disk {
     /// Simulates a loss of power, and returns the disk as it is found afterwards. It has some of the unsynced writes,
     /// and only parts of some of these.
-    pub fn crash(&self, rng: &mut Rng) -> Self {
+    pub fn crash(&self, rng: &mut Random) -> Self {
         let mut image = self.0.lock();
         image.dead = true;
         let mut left = std::mem::take(&mut image.seen);
@@ -149,12 +148,12 @@ impl StorageBackend for Disk {
 
 #[derive(Debug)]
 pub struct DiskLatency {
-    state: Mutex<(Rng, Duration)>,
+    state: Mutex<(Random, Duration)>,
 }
 
 impl DiskLatency {
     /// Returns a disk whose accesses take up to `most`.
-    pub fn new(rng: Rng, most: Duration) -> Arc<Self> {
+    pub fn new(rng: Random, most: Duration) -> Arc<Self> {
         Arc::new(Self { state: Mutex::new((rng, most)) })
     }
 

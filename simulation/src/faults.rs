@@ -3,8 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
+use aeterna_testkit::Random;
+
 use crate::remote::LinkQuality;
-use crate::rng::Rng;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
@@ -64,7 +65,7 @@ pub const BAD_DATABASE: LinkQuality = LinkQuality {
 #[derive(Clone, Copy)]
 struct Kind {
     name: &'static str,
-    make: fn(usize, usize, &mut Rng) -> Fault,
+    make: fn(usize, usize, &mut Random) -> Fault,
 }
 
 impl fmt::Debug for Kind {
@@ -73,7 +74,7 @@ impl fmt::Debug for Kind {
     }
 }
 
-const fn kind(name: &'static str, make: fn(usize, usize, &mut Rng) -> Fault) -> Kind {
+const fn kind(name: &'static str, make: fn(usize, usize, &mut Random) -> Fault) -> Kind {
     Kind { name, make }
 }
 
@@ -108,7 +109,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    pub fn new(rng: &mut Rng, nodes: usize) -> Self {
+    pub fn new(rng: &mut Random, nodes: usize) -> Self {
         // Each seed prefers some kinds of faults, because certain combinations find more than all kinds at once.
         let weights = KINDS.map(|kind| {
             let weight = match rng.below(4) {
@@ -124,7 +125,7 @@ impl Plan {
         Self { nodes, weights: weights.to_vec(), pause, lasts }
     }
 
-    pub fn next(&self, rng: &mut Rng) -> Option<Fault> {
+    pub fn next(&self, rng: &mut Random) -> Option<Fault> {
         let all: u64 = self.weights.iter().map(|(weight, _)| weight).sum();
         if all == 0 {
             return None;

@@ -21,7 +21,6 @@ mod node;
 mod randomness;
 mod recovery;
 mod remote;
-mod rng;
 mod run;
 mod shutdown;
 mod store;

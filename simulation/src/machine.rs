@@ -8,13 +8,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_testkit::Random;
 use anyhow::Context;
 use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 
 use crate::disk::{Disk, DiskLatency};
 use crate::network::Link;
-use crate::rng::Rng;
 
 /// Rate of a correct clock, in thousandths.
 pub const NORMAL_CLOCK_RATE: u64 = 1_000;
@@ -79,11 +79,11 @@ pub struct Machine {
     /// Rate of the clock, in thousandths.
     pub rate: u64,
     clock: Option<Clock>,
-    rng: Rng,
+    rng: Random,
 }
 
 impl Machine {
-    pub fn new(link: Arc<Link>, folder: PathBuf, mut rng: Rng) -> Self {
+    pub fn new(link: Arc<Link>, folder: PathBuf, mut rng: Random) -> Self {
         let latency = DiskLatency::new(rng.fork(), NORMAL_DISK_LATENCY);
         Self {
             life: 0,

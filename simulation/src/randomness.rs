@@ -9,7 +9,7 @@
 use std::cell::Cell;
 use std::ffi::{c_uint, c_void};
 
-use crate::rng::Rng;
+use aeterna_testkit::Random;
 
 thread_local! {
     /// Has no destructor or lazy initialiser, because `getrandom` may be called at any time.
@@ -48,10 +48,10 @@ unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, flags: c_uint
         // An empty request only checks whether the call exists.
         return 0;
     }
-    let mut rng = Rng::new(state);
+    let mut rng = Random::new(state);
     let mut filled = 0;
     while filled < length {
-        let bytes = rng.next().to_le_bytes();
+        let bytes = rng.next_u64().to_le_bytes();
         let count = bytes.len().min(length - filled);
         // SAFETY: `filled + count` is at most `length`, and the caller guarantees that `buffer` has that many bytes.
         unsafe {
@@ -59,6 +59,6 @@ unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, flags: c_uint
         }
         filled += count;
     }
-    STATE.set(Some(rng.next()));
+    STATE.set(Some(rng.next_u64()));
     length as isize
 }

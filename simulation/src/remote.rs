@@ -4,11 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use aeterna_testkit::Random;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
-
-use crate::rng::Rng;
 
 #[derive(Clone, Copy, Debug)]
 pub struct LinkQuality {
@@ -40,7 +39,7 @@ impl LinkQuality {
 type Request = Box<dyn FnOnce() + Send>;
 
 struct Requests {
-    rng: Rng,
+    rng: Random,
     quality: LinkQuality,
     cut: BTreeSet<usize>,
     now: Duration,
@@ -58,7 +57,7 @@ pub struct Remote {
 pub struct NoAnswer;
 
 impl Remote {
-    pub fn new(rng: Rng) -> Self {
+    pub fn new(rng: Random) -> Self {
         let state = Requests {
             rng,
             quality: LinkQuality::HEALTHY,

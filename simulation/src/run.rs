@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::consensus::Status;
+use aeterna_testkit::Random;
 use parking_lot::Mutex;
 
 use crate::cluster::{Cluster, NORMAL_NETWORK_LATENCY, THREAD_PREFIX, record_panics, take_panic};
@@ -15,7 +16,6 @@ use crate::network::host_name;
 use crate::node::HEARTBEAT_TIMEOUT;
 use crate::randomness;
 use crate::remote::LinkQuality;
-use crate::rng::Rng;
 
 const FAULT_PHASE: Duration = Duration::from_secs(40);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -42,7 +42,7 @@ struct ActiveFault {
 }
 
 struct FaultInjector {
-    rng: Rng,
+    rng: Random,
     plan: Plan,
     active: Vec<ActiveFault>,
     next: Duration,
@@ -133,7 +133,7 @@ fn heal(cluster: &mut Cluster) -> anyhow::Result<()> {
 
 /// Stops some nodes in an orderly way, at about the same time. They return only after the others have taken everything
 /// over.
-fn leave_together(cluster: &mut Cluster, rng: &mut Rng) -> anyhow::Result<()> {
+fn leave_together(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
     let nodes = cluster.slots.len();
     let (first, count) = (rng.index(nodes), 1 + rng.index(nodes - 1));
     // All stop at the same moment, or one after another.
@@ -167,7 +167,7 @@ fn leave_together(cluster: &mut Cluster, rng: &mut Rng) -> anyhow::Result<()> {
 
 /// Loses two of three voters, and recreates the Raft group from the third. One of the lost voters may return with its
 /// disk. It must then join the new group instead of continuing the old one.
-fn lose_majority(cluster: &mut Cluster, rng: &mut Rng) -> anyhow::Result<()> {
+fn lose_majority(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> {
     let Some((leader, (one, other))) = healthy_voters(cluster) else { return Ok(()) };
     let mut voters = vec![leader, one, other];
     let survivor = voters.remove(rng.index(3));

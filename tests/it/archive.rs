@@ -4,11 +4,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::Random;
 use serde_json::Value;
 
-use crate::harness::{
-    Cluster, Git, Random, Reply, Request, SETTLED, Server, ServerOptions, escape, run,
-};
+use crate::harness::{Cluster, Git, Reply, Request, SETTLED, Server, ServerOptions, escape, run};
 
 const KILLS: u64 = 20;
 /// Maximum time in milliseconds between the start of a server and its kill.
@@ -190,7 +189,7 @@ impl Subject {
 
 #[test]
 fn a_killed_server_ends_where_the_last_request_wanted_it() {
-    let mut random = Random(20_261_221);
+    let mut random = Random::new(20_261_221);
     let data = tempfile::tempdir().unwrap();
     let options = ServerOptions::default();
     let mut subjects: Vec<Subject> = (0..3)

@@ -5,9 +5,10 @@ use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::Random;
 use serde_json::json;
 
-use crate::harness::{Git, Random, Reply, Server, ServerOptions, connection, escape};
+use crate::harness::{Git, Reply, Server, ServerOptions, connection, escape};
 
 const FILES: usize = 60;
 const COMMITS: usize = 12;
@@ -17,7 +18,7 @@ const SLOW: &str = "content:/[ab]{0,90}a[ab]{90}[^ab]/";
 
 /// Creates a repository with one line that does not match [`SLOW`].
 fn slow_repository(bytes: usize) -> Git {
-    let mut random = Random(1);
+    let mut random = Random::new(1);
     let text: Vec<u8> = (0..bytes).map(|_| b'a' + random.below(2) as u8).collect();
     Git::with_files("slow", &[("f.txt", &text)])
 }
@@ -305,7 +306,7 @@ fn others_are_answered_while_a_large_file_is_written_as_json() {
 /// Creates a repository whose lines have many beginnings of a match of [`long_search`], but no end.
 pub fn log_repository() -> Git {
     let words = ["request", "response", "timeout", "upstream", "retry", "cache", "miss", "queue"];
-    let mut random = Random(1);
+    let mut random = Random::new(1);
     let mut text = "never\n".to_owned();
     while text.len() < 4 << 20 {
         text.push_str("2026-12-23T00:00:00 INFO");

@@ -7,9 +7,10 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::Random;
 use serde_json::{Value, json};
 
-use crate::harness::{Git, Random, Request, SETTLED, Server, ServerOptions};
+use crate::harness::{Git, Request, SETTLED, Server, ServerOptions};
 
 const KILLS: u64 = 25;
 const REPOSITORIES: usize = 3;
@@ -196,7 +197,7 @@ fn index_bytes(folder: &Path) -> u64 {
 #[test]
 fn a_killed_server_continues_and_finds_what_a_fresh_one_does() {
     let kills = number("AETERNA_KILLS", KILLS);
-    let mut random = Random(number("AETERNA_SEED", 20_261_121));
+    let mut random = Random::new(number("AETERNA_SEED", 20_261_121));
     let data = tempfile::tempdir().unwrap();
     let options = ServerOptions::default();
     let mut subjects: Vec<Subject> = (0..REPOSITORIES).map(Subject::new).collect();

@@ -5,13 +5,14 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use aeterna_testkit::free_ports;
 use anyhow::{Context, Result};
 use nix::sys::signal::Signal;
 use nix::unistd::{Pid, Uid, User};
 use serde::Deserialize;
 
 use crate::bench::http::Client;
-use crate::servers::{Folder, Server, as_account, free_ports, start_http};
+use crate::servers::{Folder, Server, as_account, start_http};
 use crate::tools::DebianProgram;
 use crate::{children, paths, tools};
 

@@ -2,10 +2,11 @@
 
 use std::process::Command;
 
+use aeterna_testkit::free_ports;
 use anyhow::{Context, Result};
 use nix::sys::signal::Signal;
 
-use crate::servers::{Folder, Server, as_account, attempt, free_ports, start_http};
+use crate::servers::{Folder, Server, as_account, attempt, start_http};
 use crate::{npm, paths};
 
 const STARTS_TRIED: usize = 3;

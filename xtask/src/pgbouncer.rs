@@ -6,12 +6,13 @@ use std::os::unix::fs::{PermissionsExt, chown};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::free_ports;
 use anyhow::{Result, bail};
 use nix::sys::signal::Signal;
 
 use crate::children::Running;
 use crate::postgres::{self, Postgres};
-use crate::servers::{Folder, Server, as_account, free_ports};
+use crate::servers::{Folder, Server, as_account};
 use crate::tools::{self, DebianProgram};
 
 const PGBOUNCER: DebianProgram = DebianProgram {

@@ -3,7 +3,7 @@
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -213,7 +213,7 @@ impl Postgres {
     fn start_first(&mut self, account: Option<&User>, password: String) -> Result<()> {
         let ip = self.address.ip();
         let (port, running) = attempt(PORTS_TRIED, || {
-            let port = TcpListener::bind((ip, 0))?.local_addr()?.port();
+            let port = aeterna_testkit::free_address_on(ip)?.port();
             Ok((port, self.start_on(port, account)?))
         })
         .context("PostgreSQL does not start")?;

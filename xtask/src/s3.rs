@@ -8,12 +8,13 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::free_ports;
 use anyhow::{Context, Result, bail};
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 
 use crate::children::Running;
-use crate::servers::{Folder, Server, as_account, attempt, free_ports, random_hex, start_again};
+use crate::servers::{Folder, Server, as_account, attempt, random_hex, start_again};
 use crate::tools;
 
 const SEAWEEDFS: tools::PypiTool = tools::PypiTool {

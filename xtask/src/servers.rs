@@ -2,11 +2,8 @@
 
 use std::fs::{self, File};
 use std::io::Read;
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -111,32 +108,6 @@ impl Drop for Folder {
             eprintln!("warning: cannot remove {}: {error}", self.0.display());
         }
     }
-}
-
-/// Ports outside the ranges from which systems assign free ones: from 32,768 on Linux, and from 49,152 by RFC 6335.
-const PORTS: Range<u16> = 20_000..32_000;
-/// Distance between the first ports that two processes try.
-const PORTS_OF_A_PROCESS: u32 = 128;
-
-/// Returns loopback ports that are free for TCP and UDP and that this process has not used before. Another program may
-/// take one before it is used, so callers should retry if that matters.
-pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N]> {
-    static LOOKED_AT: AtomicUsize = AtomicUsize::new(0);
-    let first = std::process::id().wrapping_mul(PORTS_OF_A_PROCESS) as usize;
-    let mut ports = [0; N];
-    for port in &mut ports {
-        *port = std::iter::repeat_with(|| LOOKED_AT.fetch_add(1, Relaxed))
-            .take(PORTS.len())
-            .filter_map(|looked_at| PORTS.clone().nth((first + looked_at) % PORTS.len()))
-            .find(|port| is_free(*port))
-            .with_context(|| format!("no port of 127.0.0.1 from {PORTS:?} is free"))?;
-    }
-    Ok(ports)
-}
-
-fn is_free(port: u16) -> bool {
-    let address = (Ipv4Addr::LOCALHOST, port);
-    UdpSocket::bind(address).is_ok() && TcpListener::bind(address).is_ok()
 }
 
 /// Returns a command that runs `program` under the account. If `setpriv` exists (on Linux), the kernel kills it when

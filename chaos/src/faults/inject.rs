@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::Random;
 use anyhow::{Context, Result};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
@@ -10,7 +11,6 @@ use super::{Kind, Step};
 use crate::history::{FaultRecord, Micros, Span};
 use crate::http::Request;
 use crate::network::SERVERS;
-use crate::random::Random;
 use crate::testbed::Testbed;
 
 /// Time limit for a node's stop, and for the others to notice its return.
@@ -139,14 +139,14 @@ impl Fault<'_> {
     }
 
     fn any(&mut self) -> usize {
-        self.random.index_of(self.world.nodes.len())
+        self.random.index(self.world.nodes.len())
     }
 
     /// Returns a node that is not in `than`.
     fn other(&mut self, than: &[usize]) -> usize {
         let left: Vec<usize> =
             (0..self.world.nodes.len()).filter(|place| !than.contains(place)).collect();
-        left[self.random.index_of(left.len())]
+        left[self.random.index(left.len())]
     }
 
     fn leader(&self) -> Result<usize> {
@@ -176,8 +176,7 @@ impl Fault<'_> {
     fn kill_during_move(&mut self) -> Result<Injected> {
         let map = self.get(0, "/api/v1/cluster/shards").context("node-1 does not answer")?;
         let shards = map["shards"].as_array().map(Vec::as_slice).unwrap_or_default();
-        let shard =
-            shards.get(self.random.index_of(shards.len())).context("a map without shards")?;
+        let shard = shards.get(self.random.index(shards.len())).context("a map without shards")?;
         let owner = shard["owner"].as_str().and_then(|owner| self.world.index_of(owner));
         let owner = owner.context("a shard without an owner")?;
         let number = shard["shard"].as_u64().unwrap_or_default();
@@ -188,7 +187,7 @@ impl Fault<'_> {
         let moved = Request::new("POST", target).json(&body).send(&via.host, REQUEST_TIMEOUT);
         let status = moved.map_or_else(|error| error.to_string(), |reply| reply.status.to_string());
         std::thread::sleep(Duration::from_millis(self.random.below(300)));
-        let victim = [owner, to, self.leader()?][self.random.index_of(3)];
+        let victim = [owner, to, self.leader()?][self.random.index(3)];
         let done = self.kill(&[victim])?;
         let (from, to) = (self.name(owner), self.name(to));
         let detail = format!("shard {number} on its way from {from} to {to} ({status})");

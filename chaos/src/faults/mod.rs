@@ -2,9 +2,8 @@
 
 mod inject;
 
+use aeterna_testkit::Random;
 use clap::ValueEnum;
-
-use crate::random::Random;
 
 pub(crate) use inject::inject;
 
@@ -98,9 +97,9 @@ impl Iterator for Schedule {
         }
         let kind = self.deck.pop()?;
         let random = &mut self.random;
-        let gap = random.within(500, 3000);
+        let gap = random.between(500, 3000);
         // Some faults end before any node counts as dead.
-        let hold = random.within(500, 9000);
+        let hold = random.between(500, 9000);
         Some(Step { kind, gap, hold, random: Random::new(random.below(u64::MAX)) })
     }
 }

@@ -19,6 +19,7 @@ use aeterna_proto::{
     ForwardRequest, ForwardResponse, ProposeRequest, ProposeResponse, RaftRequest, RaftResponse,
     ResumeRequest, ResumeResponse, SearchPart, SearchRequest, ShardMapRequest, ShardMapResponse,
 };
+use aeterna_testkit::free_address;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -361,7 +362,7 @@ async fn failures_are_classified() {
     let silent = call("silence", node.node(), short).await;
     assert_eq!(silent, Err(TransportError::Timeout(short)));
     assert!(since.elapsed() < DEADLINE / 2);
-    let nobody = RaftNode { address: free_address().await, ..node.node() };
+    let nobody = RaftNode { address: free_address().unwrap().to_string(), ..node.node() };
     let unreachable = call("append", nobody, DEADLINE).await.unwrap_err();
     assert!(matches!(unreachable, TransportError::Unreachable(_)), "{unreachable}");
     for address in ["", "callee", "a b:1", "user@127.0.0.1:1", "127.0.0.1:1/path", "http://a:1"] {
@@ -370,16 +371,11 @@ async fn failures_are_classified() {
     }
 }
 
-async fn free_address() -> String {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-    listener.local_addr().unwrap().to_string()
-}
-
 #[tokio::test]
 async fn a_node_is_called_at_its_current_address() {
     let node = Running::start(&config("callee")).await;
     let peers = Peers::new(&config("caller")).unwrap();
-    let before = RaftNode { address: free_address().await, ..node.node() };
+    let before = RaftNode { address: free_address().unwrap().to_string(), ..node.node() };
     peers.set_addresses(BTreeMap::from([(name("callee"), node.address.clone())]));
     let answer = peers.call(RaftId(5), &before, "append", b"x".to_vec(), DEADLINE).await;
     assert_eq!(answer.unwrap(), b"x");

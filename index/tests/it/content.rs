@@ -8,11 +8,12 @@ use aeterna_index::{
     ContentId, FileEntry, FileKind, NoProgress, OmitReason, OmittedFile, ShardOptions, ShardSet,
     ShardStats,
 };
+use aeterna_testkit::Random;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::support::{
-    Memory, Random, Stored, all, file, index, info, open, options, paths, replace, request, search,
-    settle, skips,
+    Memory, Stored, all, file, index, info, open, options, paths, replace, request, search, settle,
+    skips,
 };
 
 /// Checks that a file with these bytes is found by some queries and not by others.
@@ -251,8 +252,8 @@ fn one_line_of_fifty_megabytes() {
 fn the_time_limit_holds_within_one_long_line() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
-    let mut random = Random(1);
-    let text: Vec<u8> = (0..20 << 20).map(|_| b'a' + random.below(2) as u8).collect();
+    let mut random = Random::new(1);
+    let text: Vec<u8> = (0..20 << 20).map(|_| b'a' + random.index(2) as u8).collect();
     index(&set, &source, &info(1, "a/b"), &[("slow", &text)]);
     // The regular expression has so many states that each byte is expensive.
     let query = "content:/[ab]{0,90}a[ab]{90}[^ab]/ timeout:200ms";

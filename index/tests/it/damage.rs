@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aeterna_testkit::Random;
 use tempfile::TempDir;
 
 use aeterna_index::search::{SearchRequest, SkipReason, Visible};
@@ -12,8 +13,7 @@ use aeterna_index::{
 };
 
 use crate::support::{
-    Memory, Random, all, files_of, index, info, open, options, paths, request, search, settle,
-    skips,
+    Memory, all, files_of, index, info, open, options, paths, request, search, settle, skips,
 };
 
 const FILES: [(&str, &[u8]); 3] = [
@@ -172,8 +172,9 @@ fn damage_of_one_shard_leaves_the_others_alone() {
         })
         .collect();
     // The segment is so large that its first page only has content, which opening does not read.
-    let mut random = Random(1);
-    let noise: String = (0..20_000).map(|_| format!("needle {:016x}\n", random.next())).collect();
+    let mut random = Random::new(1);
+    let noise: String =
+        (0..20_000).map(|_| format!("needle {:016x}\n", random.next_u64())).collect();
     let files: Vec<(&str, &[u8])> =
         FILES.into_iter().chain([("noise.txt", noise.as_bytes())]).collect();
     for repository in &repositories {

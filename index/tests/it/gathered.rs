@@ -11,12 +11,11 @@ use aeterna_index::search::{
     SearchRequest, SearchResponse, SkipReason, Skipped, Step, Summary, cursor_at, page_of,
 };
 use aeterna_index::{ContentId, HistoryUpdate, LastChange, NoProgress, RepositoryInfo, ShardSet};
+use aeterna_testkit::Random;
 
 use crate::generate::{self, Queries};
 use crate::naive::Naive;
-use crate::support::{
-    Memory, Random, Stored, file, info, options, replace, request, search, settle,
-};
+use crate::support::{Memory, Stored, file, info, options, replace, request, search, settle};
 use crate::world::World;
 
 const SHARDS: u32 = 6;
@@ -122,7 +121,7 @@ fn gather(
             let request = SearchRequest {
                 shards: Some(parts[number].clone()),
                 share: parts.len() as u32,
-                first: random.once_in(2).then(|| 1 + random.below(6)),
+                first: random.once_in(2).then(|| 1 + random.index(6)),
                 facet_values: usize::MAX,
                 cursor,
                 ..whole.clone()
@@ -137,20 +136,20 @@ fn gather(
     loop {
         // Some results arrive before they are waited for.
         if random.once_in(2) {
-            let source = random.below(parts.len());
-            said[source].deliver(&mut gather, source, random.below(4));
+            let source = random.index(parts.len());
+            said[source].deliver(&mut gather, source, random.index(4));
         }
         match gather.step() {
             Step::Take(ranked) => taken.extend(ranked.results),
-            Step::Wait(source) => said[source].deliver(&mut gather, source, random.below(4)),
+            Step::Wait(source) => said[source].deliver(&mut gather, source, random.index(4)),
             Step::Resume(source) => said[source].is_paused = false,
             Step::Done => break,
         }
     }
     while !gather.is_over() {
-        let source = random.below(parts.len());
+        let source = random.index(parts.len());
         if !gather.end_paused(source) {
-            said[source].deliver(&mut gather, source, random.below(4));
+            said[source].deliver(&mut gather, source, random.index(4));
         }
     }
     let taken = taken.into_iter().map(|result| String::from_utf8(result).unwrap());
@@ -178,7 +177,7 @@ pub fn all_pages(
 /// Divides the shards randomly into parts, some of which may be empty.
 pub fn split(random: &mut Random, parts: usize) -> Vec<Vec<u32>> {
     let mut split = vec![Vec::new(); parts];
-    (0..SHARDS).for_each(|shard| split[random.below(parts)].push(shard));
+    (0..SHARDS).for_each(|shard| split[random.index(parts)].push(shard));
     split
 }
 
@@ -203,7 +202,7 @@ pub fn indexed(folder: &Path, world: &World) -> ShardSet {
 }
 
 fn check(set: &ShardSet, query: &str, random: &mut Random) {
-    let count = 1 + random.below(5);
+    let count = 1 + random.index(5);
     let parts = split(random, count);
     let place = format!("{query} in parts {parts:?}");
     let all = SearchRequest { facets: true, ..request(&format!("{query} count:all")) };
@@ -217,7 +216,7 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) {
     let least = 1 + results.len() / 8;
     // Pages of an exhaustive search have a single order, and all report the same.
     let exhaustive =
-        SearchRequest { facets: true, page_size: least + random.below(9), ..request(query) };
+        SearchRequest { facets: true, page_size: least + random.index(9), ..request(query) };
     let (paged, responses) = all_pages(set, &parts, &exhaustive, random);
     assert_eq!(paged, results, "{place}, pages of {}", exhaustive.page_size);
     for response in &responses {
@@ -227,7 +226,7 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) {
     }
 
     // Pages of other searches have each result once.
-    let page_size = least + random.below(9);
+    let page_size = least + random.index(9);
     let paged = all_pages(set, &parts, &SearchRequest { page_size, ..request(query) }, random);
     let (mut paged, mut results) = (paged.0, results);
     paged.sort();
@@ -239,8 +238,8 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) {
 fn parts_gathered_are_the_whole() {
     let mut found = 0;
     for seed in 0..8 {
-        let mut random = Random(seed);
-        let repositories = 6 + random.below(6);
+        let mut random = Random::new(seed);
+        let repositories = 6 + random.index(6);
         let world = generate::world_of(&mut random, repositories, false);
         let folder = tempfile::tempdir().unwrap();
         let set = indexed(folder.path(), &world);
@@ -268,7 +267,7 @@ fn parts_gathered_are_the_whole() {
 fn pages_over_many_windows_have_each_result_once() {
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let set = ShardSet::open(folder.path(), SHARDS, options()).unwrap();
-    let mut random = Random(3);
+    let mut random = Random::new(3);
     for number in 1..=12 {
         let repository = info(number, &format!("a/repo{number}"));
         let text = |n: usize| format!("{}word {n}\n", "word\n".repeat(n % 5));
@@ -357,7 +356,7 @@ fn what_is_left_out_is_told_of_all() {
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let set = ShardSet::open(folder.path(), SHARDS, options()).unwrap();
     let parts = two_parts(&set, &source);
-    let mut random = Random(1);
+    let mut random = Random::new(1);
     let mut ask = |query: &str| {
         let request = request(query);
         let wanted = told(&search(&set, &request).unwrap());
@@ -550,7 +549,7 @@ fn facets_are_cut_after_they_are_added_up() {
     }
     let request = SearchRequest { facets: true, ..request("word count:1") };
     let wanted = search(&set, &request).unwrap();
-    let (_, gathered) = gather(&set, &parts, &request, None, &mut Random(5));
+    let (_, gathered) = gather(&set, &parts, &request, None, &mut Random::new(5));
     assert_eq!(gathered.response.facets, wanted.facets);
     let authors = wanted.facets.unwrap().author;
     assert_eq!((authors.len(), authors[399].count, authors[400].count), (1_000, 2, 1));

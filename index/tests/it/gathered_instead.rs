@@ -7,10 +7,11 @@ use aeterna_index::search::{
     Gather, Place, SearchRequest, SearchResponse, SkipReason, Step, Summary, cursor_at, page_of,
 };
 use aeterna_index::{NoProgress, ShardSet};
+use aeterna_testkit::Random;
 
 use crate::gathered::{Part, indexed, part, split, texts, told};
 use crate::generate;
-use crate::support::{Memory, Random, file, info, options, replace, request, search};
+use crate::support::{Memory, file, info, options, replace, request, search};
 
 /// A part of the index, and the cursor from which it continues.
 #[derive(Clone)]
@@ -25,8 +26,8 @@ struct Source {
 
 impl Source {
     fn new(shards: Vec<u32>, cursor: Option<(String, Place)>, random: &mut Random) -> Self {
-        let breaks_after = random.once_in(2).then(|| random.below(6));
-        let first = 1 + random.below(6);
+        let breaks_after = random.once_in(2).then(|| random.index(6));
+        let first = 1 + random.index(6);
         Self { shards, cursor, breaks_after, first }
     }
 
@@ -45,7 +46,7 @@ impl Source {
             Some(_) => vec![self.shards.clone()],
             None => {
                 let mut two = vec![Vec::new(); 2];
-                self.shards.iter().for_each(|shard| two[random.below(2)].push(*shard));
+                self.shards.iter().for_each(|shard| two[random.index(2)].push(*shard));
                 two
             }
         };
@@ -80,7 +81,7 @@ impl Gathering<'_> {
     }
 
     fn deliver(&mut self, number: usize, random: &mut Random) {
-        let some = random.below(4);
+        let some = random.index(4);
         let (source, part) = (&mut self.sources[number], &mut self.said[number]);
         let some = some.min(part.ranked.len());
         match &mut source.breaks_after {
@@ -116,7 +117,7 @@ impl Gathering<'_> {
             }
         }
         while !self.gather.is_over() {
-            let source = random.below(self.said.len());
+            let source = random.index(self.said.len());
             if !self.gather.end_paused(source) {
                 self.deliver(source, random);
             }
@@ -167,7 +168,7 @@ fn all_pages(
 }
 
 fn check(set: &ShardSet, query: &str, random: &mut Random) -> usize {
-    let count = 1 + random.below(4);
+    let count = 1 + random.index(4);
     let parts = split(random, count);
     let place = format!("{query} in parts {parts:?}");
     let all = SearchRequest { facets: true, ..request(&format!("{query} count:all")) };
@@ -176,7 +177,7 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) -> usize {
     assert_eq!(results, texts(&wanted), "{place}");
     assert_eq!(told(&responses[0]), told(&wanted), "{place}");
 
-    let page_size = 1 + results.len() / 6 + random.below(9);
+    let page_size = 1 + results.len() / 6 + random.index(9);
     let exhaustive = SearchRequest { facets: true, page_size, ..request(query) };
     let (paged, responses, more) = all_pages(set, &parts, &exhaustive, random);
     assert_eq!(paged, results, "{place}, pages of {page_size}");
@@ -201,8 +202,8 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) -> usize {
 fn parts_that_break_off_are_searched_by_others() {
     let mut broken = 0;
     for seed in 100..108 {
-        let mut random = Random(seed);
-        let repositories = 5 + random.below(5);
+        let mut random = Random::new(seed);
+        let repositories = 5 + random.index(5);
         let world = generate::world_of(&mut random, repositories, false);
         let folder = tempfile::tempdir().unwrap();
         let set = indexed(folder.path(), &world);
@@ -230,7 +231,7 @@ fn pages_over_many_windows_have_each_result_once_when_parts_break_off() {
     let mut wanted = texts(&search(&set, &request("word count:all")).unwrap());
     wanted.sort();
     for seed in 0..6 {
-        let mut random = Random(seed);
+        let mut random = Random::new(seed);
         let parts = split(&mut random, 3);
         let pages = SearchRequest { page_size: 45, ..request("word") };
         let (mut results, responses, broken) = all_pages(&set, &parts, &pages, &mut random);

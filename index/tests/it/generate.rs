@@ -3,8 +3,9 @@
 use aeterna_index::encoding::Encoding;
 use aeterna_index::languages::Language;
 use aeterna_index::{FileEntry, FileKind, ForgeTexts, RepositoryUpdate, RevisionChange};
+use aeterna_testkit::Random;
 
-use crate::support::{Random, file, info, repository_id};
+use crate::support::{file, info, repository_id};
 use crate::world::{Branch, Doc, Files, Repo, World, difference, replace_with};
 
 const WORDS: [&str; 56] = [
@@ -94,7 +95,7 @@ const PATHS: [&str; 24] = [
 const BRANCHES: [&str; 4] = ["main", "dev", "release/1.0", "v2"];
 
 fn line(random: &mut Random, into: &mut Vec<u8>) {
-    for number in 0..random.below(7) {
+    for number in 0..random.index(7) {
         if number > 0 && !random.once_in(5) {
             into.push(b' ');
         }
@@ -111,7 +112,7 @@ fn line(random: &mut Random, into: &mut Vec<u8>) {
 }
 
 fn lines(random: &mut Random, count: usize) -> Vec<u8> {
-    let ends: &[&[u8]] = match random.below(5) {
+    let ends: &[&[u8]] = match random.index(5) {
         0 => &[b"\r\n"],
         1 => &[b"\n", b"\r\n", b"\r", b"\n\n"],
         _ => &[b"\n"],
@@ -150,9 +151,9 @@ fn encoded(random: &mut Random) -> Vec<u8> {
 /// Returns one line that takes several units, with words around the ends of some units.
 fn long_line(random: &mut Random) -> Vec<u8> {
     let mut text = Vec::new();
-    let units = 1 + random.below(3);
+    let units = 1 + random.index(3);
     for unit in 1..=units {
-        let near = (unit << 16) - 24 + random.below(24);
+        let near = (unit << 16) - 24 + random.index(24);
         let filler = random.pick(&["ab", "é", "foo ", "x"]).as_bytes();
         while text.len() + filler.len() <= near {
             text.extend_from_slice(filler);
@@ -170,23 +171,23 @@ fn long_line(random: &mut Random) -> Vec<u8> {
 
 fn noise(random: &mut Random) -> Vec<u8> {
     let mut text = lines(random, 3);
-    text.extend((0..70_000).map(|_| random.below(255) as u8 + 1));
+    text.extend((0..70_000).map(|_| random.index(255) as u8 + 1));
     text.extend(lines(random, 3));
     text
 }
 
 fn content(random: &mut Random, large: bool) -> Vec<u8> {
     if large && random.once_in(4) {
-        return match random.below(4) {
+        return match random.index(4) {
             0 => noise(random),
             1 => long_line(random),
             _ => {
-                let count = 3_000 + random.below(6_000);
+                let count = 3_000 + random.index(6_000);
                 lines(random, count)
             }
         };
     }
-    match random.below(16) {
+    match random.index(16) {
         0 => Vec::new(),
         1 => {
             random.pick::<&[u8]>(&[b"\n", b"a", b"\r\n", b"foo\n\n\n", b"\xff\xff", b"\r"]).to_vec()
@@ -195,27 +196,27 @@ fn content(random: &mut Random, large: bool) -> Vec<u8> {
         3 => [b"\x7fELF foo\0", &lines(random, 2)[..]].concat(),
         4 => encoded(random),
         _ => {
-            let count = random.below(25);
+            let count = random.index(25);
             lines(random, count)
         }
     }
 }
 
 fn path(random: &mut Random) -> Vec<u8> {
-    match random.below(12) {
+    match random.index(12) {
         0 => [b"odd/\xff\xe9", random.pick(&WORDS[..8]).as_bytes()].concat(),
-        1 => format!("many/dir{}/{}", random.below(3), random.below(90)).into_bytes(),
+        1 => format!("many/dir{}/{}", random.index(3), random.index(90)).into_bytes(),
         _ => random.pick(&PATHS).as_bytes().to_vec(),
     }
 }
 
 fn entry(random: &mut Random, world: &World, known: &[FileEntry], large: bool) -> FileEntry {
-    let content = match known.get(random.below(known.len() * 3)) {
+    let content = match known.get(random.index(known.len() * 3)) {
         Some(other) => other.content,
         None => world.source.put(&content(random, large)),
     };
     let mut entry = file(path(random), content);
-    match random.below(24) {
+    match random.index(24) {
         0 => entry.kind = FileKind::Symlink,
         1 => entry.kind = FileKind::Submodule,
         2 => entry.attributes.vendored = Some(random.once_in(2)),
@@ -236,7 +237,7 @@ fn add_files(random: &mut Random, world: &World, files: &mut Files, count: usize
 
 /// Creates a few repositories whose branches share most of their files.
 pub fn world(random: &mut Random, large: bool) -> World {
-    let repositories = 2 + random.below(3);
+    let repositories = 2 + random.index(3);
     world_of(random, repositories, large)
 }
 
@@ -260,8 +261,8 @@ fn add_repository(random: &mut Random, world: &mut World, number: u128, large: b
     let texts = ForgeTexts { topics: topics.map(str::to_owned).collect(), ..Default::default() };
     let mut repo = Repo { info, texts, branches: Default::default() };
     let mut files = Files::new();
-    for name in &BRANCHES[..1 + random.below(3)] {
-        let count = 2 + random.below(12);
+    for name in &BRANCHES[..1 + random.index(3)] {
+        let count = 2 + random.index(12);
         add_files(random, world, &mut files, count, large);
         let branch = Branch { commit: world.next_commit(), files: files.clone() };
         repo.branches.insert((*name).to_owned(), branch);
@@ -297,7 +298,7 @@ pub fn step(random: &mut Random, world: &mut World) -> Step {
         repo.info.archived = !repo.info.archived;
         repo.texts.topics =
             if repo.texts.topics.is_empty() { vec!["cli".to_owned()] } else { Vec::new() };
-        repo.info.name = format!("{}{}", repo.info.name, random.below(3));
+        repo.info.name = format!("{}{}", repo.info.name, random.index(3));
         world.repos.insert(id, repo.clone());
         return Step::Describe(repo.info, repo.texts);
     }
@@ -344,7 +345,7 @@ fn change_branch(
             after.files.remove(&path);
         }
     }
-    let count = random.below(4);
+    let count = random.index(4);
     add_files(random, world, &mut after.files, count, false);
     let change = match random.once_in(4) {
         true => replace_with(&name, &after),
@@ -363,12 +364,12 @@ impl Queries<'_> {
     /// Returns a short text from a document, or one that may not occur.
     fn fragment(&mut self) -> String {
         let words = || WORDS;
-        let mut text = match self.random.below(6) {
-            0 => words()[self.random.below(WORDS.len())].to_owned(),
+        let mut text = match self.random.index(6) {
+            0 => words()[self.random.index(WORDS.len())].to_owned(),
             1 => "qzx".to_owned(),
             _ => self.slice().unwrap_or_else(|| "foo".to_owned()),
         };
-        match self.random.below(8) {
+        match self.random.index(8) {
             0 => text = text.to_uppercase(),
             1 => text = text.to_lowercase(),
             2 if text.chars().count() > 2 => drop(text.remove(0)),
@@ -378,13 +379,13 @@ impl Queries<'_> {
     }
 
     fn slice(&mut self) -> Option<String> {
-        let doc = self.docs.get(self.random.below(self.docs.len()))?;
+        let doc = self.docs.get(self.random.index(self.docs.len()))?;
         let text = doc.text.as_ref().filter(|text| !text.is_empty())?;
-        let start = self.random.below(text.len());
+        let start = self.random.index(text.len());
         let end = text.len().min(start + 60);
         let near = String::from_utf8_lossy(&text[start..end]).into_owned();
         let chars = near.chars().filter(|c| *c != '\u{fffd}' && !c.is_control());
-        let length = 1 + self.random.below(9);
+        let length = 1 + self.random.index(9);
         Some(chars.take(length).collect::<String>()).filter(|slice| !slice.trim().is_empty())
     }
 
@@ -394,7 +395,7 @@ impl Queries<'_> {
 
     fn regex(&mut self) -> String {
         let (a, b) = (self.escaped(), self.escaped());
-        match self.random.below(34) {
+        match self.random.index(34) {
             0 => format!("{a}.*{b}"),
             1 => format!("^{a}"),
             2 => format!("{a}$"),
@@ -437,7 +438,7 @@ impl Queries<'_> {
     }
 
     fn pattern(&mut self) -> String {
-        match self.random.below(10) {
+        match self.random.index(10) {
             0..=3 => Self::quoted(&self.fragment()),
             4..=7 => format!("/{}/", self.regex()),
             8 => format!("content:{}", Self::quoted(&self.fragment())),
@@ -494,7 +495,7 @@ impl Queries<'_> {
     }
 
     fn term(&mut self, depth: usize) -> String {
-        let term = match self.random.below(10) {
+        let term = match self.random.index(10) {
             0..=5 => self.pattern(),
             6..=7 => self.filter(),
             _ if depth == 0 => self.pattern(),
@@ -505,7 +506,7 @@ impl Queries<'_> {
     }
 
     fn expression(&mut self, depth: usize) -> String {
-        let count = [1, 1, 1, 2, 2, 3][self.random.below(6)];
+        let count = [1, 1, 1, 2, 2, 3][self.random.index(6)];
         let joint = self.random.pick(&[" ", " ", " ", " OR ", " AND "]);
         let terms: Vec<String> = (0..count).map(|_| self.term(depth)).collect();
         terms.join(joint)
@@ -514,7 +515,7 @@ impl Queries<'_> {
     /// A query without `count:`.
     pub fn query(&mut self) -> String {
         let mut query = self.expression(2);
-        match self.random.below(8) {
+        match self.random.index(8) {
             0 => query.push_str(" case:yes"),
             1 => query.push_str(" case:auto"),
             2 => query.push_str(" type:path"),

@@ -1,10 +1,11 @@
 //! Tests that a search finds the same as a scan of every document, whatever was indexed in whichever way.
 
 use aeterna_index::{NoProgress, ShardSet};
+use aeterna_testkit::Random;
 
 use crate::check::check;
 use crate::generate::{self, Queries, Step};
-use crate::support::{Random, open, settle};
+use crate::support::{open, settle};
 use crate::world::{Doc, World};
 
 /// Runs some queries, and returns the number of documents found.
@@ -14,7 +15,7 @@ fn ask(set: &ShardSet, docs: &[Doc], random: &mut Random, queries: usize, seed: 
         let query = Queries { random, docs }.query();
         // Each page of a large corpus costs as much as the first.
         let least = if docs.len() > 60 { 20 } else { 1 };
-        let page_size = least + random.below(9);
+        let page_size = least + random.index(9);
         // Shown when the test fails.
         println!("seed {seed}, pages of {page_size}: {query}");
         found += check(set, docs, &query, page_size).unwrap_or_default();
@@ -23,7 +24,7 @@ fn ask(set: &ShardSet, docs: &[Doc], random: &mut Random, queries: usize, seed: 
 }
 
 fn fresh(seed: u64, large: bool, queries: usize) -> usize {
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let world = generate::world(&mut random, large);
     let folder = tempfile::tempdir().unwrap();
     let set = open(folder.path());
@@ -72,7 +73,7 @@ fn answers(set: &ShardSet, query: &str) -> Vec<String> {
 
 /// Changes an index randomly, and compares it with a new index of the same repositories.
 fn life(seed: u64) {
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let mut world = generate::world(&mut random, false);
     let folder = tempfile::tempdir().unwrap();
     let mut set = open(folder.path());
@@ -80,7 +81,7 @@ fn life(seed: u64) {
     for number in 0..20 {
         let step = generate::step(&mut random, &mut world);
         apply(&set, &world, step);
-        match random.below(4) {
+        match random.index(4) {
             0 => {
                 settle(&set);
             }

@@ -9,13 +9,14 @@ use aeterna_index::search::{
     SkipReason, Visible, intent,
 };
 use aeterna_index::{NoProgress, RepositoryUpdate, RevisionChange, ShardSet};
+use aeterna_testkit::Random;
 use proptest::prelude::*;
 use tempfile::TempDir;
 
 use crate::gathered::{all_pages, texts};
 use crate::support::{
-    Memory, Random, Stored, file, id_of, index, indexed, info, open, options, path, replace,
-    repository_id, request, settle, skips,
+    Memory, Stored, file, id_of, index, indexed, info, open, options, path, replace, repository_id,
+    request, settle, skips,
 };
 
 const WHEEL: &str = "use std::time::Instant;
@@ -218,9 +219,9 @@ fn limits_make_an_answer_incomplete() {
 
 /// Indexes a repository with files of random words.
 fn add_repository(set: &ShardSet, number: u128, files: usize, words: &[&str]) {
-    let (source, mut random) = (Memory::default(), Random(number as u64));
+    let (source, mut random) = (Memory::default(), Random::new(number as u64));
     let files = (0..files).map(|one| {
-        let lines = (0..1 + random.below(300))
+        let lines = (0..1 + random.index(300))
             .map(|_| format!("{}({number}, {one});\n", random.pick(words)));
         let text: String = lines.collect();
         file(format!("src/{}_{one}.c", random.pick(words)), source.put(text.as_bytes()))
@@ -287,7 +288,7 @@ fn answers_of_several_nodes_are_merged_by_score() {
     settle(&set);
     let request =
         SearchRequest { page_size: 7, ..question("how are zombie cache entries evicted") };
-    let (results, _) = all_pages(&set, &[vec![0], vec![1], vec![2]], &request, &mut Random(1));
+    let (results, _) = all_pages(&set, &[vec![0], vec![1], vec![2]], &request, &mut Random::new(1));
     assert!(results[0].contains("a/best"), "{}", results[0]);
     assert_eq!(results.iter().collect::<HashSet<_>>().len(), results.len());
     let alone = set.search(&SearchRequest { page_size: 100, ..request }).unwrap();

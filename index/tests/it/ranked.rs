@@ -9,10 +9,9 @@ use aeterna_index::search::{
     SkipReason, cursor_at, place_of,
 };
 use aeterna_index::{NoProgress, ShardSet};
+use aeterna_testkit::Random;
 
-use crate::support::{
-    Memory, Random, file, info, open, options, replace, request, search, settle, skips,
-};
+use crate::support::{Memory, file, info, open, options, replace, request, search, settle, skips};
 
 /// Collects sent results as text: repository, path and, for a definition, its name.
 #[derive(Default)]
@@ -64,13 +63,13 @@ const DOCUMENTS: usize = 700;
 /// search.
 fn prepared(folder: &Path) -> ShardSet {
     let (set, source) = (open(folder), Memory::default());
-    let mut random = Random(7);
+    let mut random = Random::new(7);
     for number in 1..=5 {
         let repository = info(number, &format!("a/repo{number}"));
         let files = (0..DOCUMENTS / 5).map(|document| {
             let folder = random.pick(&["src", "tests", "vendor", "docs"]);
-            let uses = "    word();\n".repeat(random.below(4));
-            let text = match random.below(3) {
+            let uses = "    word();\n".repeat(random.index(4));
+            let text = match random.index(3) {
                 0 => format!("fn word() {{\n{uses}}}\n"),
                 1 => format!("fn words_{document}() {{ swords(); }}\nfn word_two() {{\n{uses}}}\n"),
                 _ => format!("fn other() {{\n    word();\n{uses}}}\n"),

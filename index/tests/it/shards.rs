@@ -11,9 +11,10 @@ use aeterna_index::{
     ContentId, ContentReader, ContentSource, IndexError, Maintenance, NoProgress, ReadError,
     RepositoryInfo, RepositoryUpdate, ShardSet,
 };
+use aeterna_testkit::Random;
 
 use crate::support::{
-    Memory, Random, all, file, files_of, index, info, open, options, path, paths, replace, settle,
+    Memory, all, file, files_of, index, info, open, options, path, paths, replace, settle,
 };
 
 const SHARDS: u32 = 4;
@@ -204,12 +205,12 @@ fn another_number_of_shards_is_refused() {
 
 /// Opens and closes a shard until `done`, each time at once or after one or two commits.
 fn open_and_close(set: &ShardSet, number: u32, done: &AtomicBool) {
-    let mut random = Random(u64::from(number));
+    let mut random = Random::new(u64::from(number));
     let is_done = || done.load(Ordering::Acquire);
     while !is_done() {
         set.close_shard(number);
         let shard = set.open_shard(number).unwrap();
-        let until = shard.generation() + random.below(3) as u64;
+        let until = shard.generation() + random.index(3) as u64;
         while shard.generation() < until && !is_done() {
             std::thread::yield_now();
         }

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::search::{SearchRequest, Visible};
 use aeterna_index::{FileEntry, NoProgress, ShardOptions, ShardSet, ShardStats};
+use aeterna_testkit::Random;
 
-use crate::support::{Memory, Random, file, info, replace, repository_id, request, search, settle};
+use crate::support::{Memory, file, info, replace, repository_id, request, search, settle};
 
 const LICENSE: &[u8] = include_bytes!("../../../LICENSE");
 /// Number of repositories that are indexed between two rounds of merging.
@@ -18,7 +19,7 @@ fn text(random: &mut Random, lines: usize) -> Vec<u8> {
     let mut text = String::new();
     for _ in 0..lines {
         for _ in 0..8 {
-            let word = if random.once_in(6) { random.below(100_000) } else { random.below(400) };
+            let word = if random.once_in(6) { random.index(100_000) } else { random.index(400) };
             text.push_str(&format!("{}{word:x} ", ["get", "set", "value", "on_"][word % 4]));
         }
         text.push('\n');
@@ -62,7 +63,7 @@ fn measure(source: &Memory, repositories: Vec<Vec<FileEntry>>) -> (ShardStats, [
 #[test]
 fn small_repositories_take_little_more_room_than_one() {
     let wanted = std::env::var("SMALL_REPOSITORIES").ok().and_then(|count| count.parse().ok());
-    let (source, mut random) = (Memory::default(), Random(7));
+    let (source, mut random) = (Memory::default(), Random::new(7));
     let repositories = (0..wanted.unwrap_or(60)).map(|_| {
         vec![
             file("LICENSE", source.put(LICENSE)),

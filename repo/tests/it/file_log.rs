@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use aeterna_repo::git::{Trees, blame, file_log};
+use aeterna_testkit::Random;
 use gix::hash::ObjectId;
 
-use crate::history::{Files, PATHS, Random, import, random_history, write_commit};
+use crate::history::{Files, PATHS, import, random_history, write_commit};
 use crate::support::{MirrorFolder, Origin};
 
 const TEXT: &str = "dir/text";
@@ -55,23 +56,23 @@ fn the_commits_that_changed_a_file_are_those_of_git_log() {
 /// versions.
 fn random_texts(seed: u64, commits: usize) -> Origin {
     let origin = Origin::new();
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let mut versions: Vec<BTreeSet<String>> = vec![BTreeSet::new()];
     let mut stream = String::new();
     for number in 1..=commits {
-        let from = (number > 1).then(|| number - 1 - random.below(3.min(number - 1)));
+        let from = (number > 1).then(|| number - 1 - random.index(3.min(number - 1)));
         let mut text = versions[from.unwrap_or(0)].clone();
-        let merged = (number > 4 && random.below(3) == 0).then(|| 1 + random.below(number - 1));
+        let merged = (number > 4 && random.index(3) == 0).then(|| 1 + random.index(number - 1));
         let merged = merged.filter(|other| Some(*other) != from);
         for line in merged.into_iter().flat_map(|other| versions[other].iter()) {
-            if random.below(3) == 0 {
+            if random.index(3) == 0 {
                 text.insert(line.clone());
             }
         }
-        for _ in 0..if number == 1 { 20 } else { 1 + random.below(3) } {
-            text.insert(format!("{:06} of {number}", random.below(1_000_000)));
-            if random.below(2) == 0 {
-                let gone = text.iter().nth(random.below(text.len())).cloned();
+        for _ in 0..if number == 1 { 20 } else { 1 + random.index(3) } {
+            text.insert(format!("{:06} of {number}", random.index(1_000_000)));
+            if random.index(2) == 0 {
+                let gone = text.iter().nth(random.index(text.len())).cloned();
                 gone.map(|line| text.remove(&line));
             }
         }

@@ -10,6 +10,7 @@ use std::time::Instant;
 use aeterna_index::{ContentId, RepositoryId};
 use aeterna_repo::RepoManager;
 use aeterna_repo::git::{File, LastChanges, LastChangesQuery, Trees, last_changes};
+use aeterna_testkit::Random;
 use gix::hash::ObjectId;
 
 use crate::support::{MirrorFolder, Node, Origin, TIMEOUT, add, git, sync};
@@ -18,49 +19,36 @@ pub const PATHS: [&str; 7] = ["a", "dir/b", "dir/c", "dir/deep/d", "dir/deep/e",
 /// Time of the first commit, in seconds since 1970.
 const FIRST: u64 = 1_600_000_000;
 
-/// A small, repeatable random number generator (SplitMix64).
-pub struct Random(pub u64);
-
-impl Random {
-    pub fn below(&mut self, end: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((mixed ^ (mixed >> 31)) % end as u64) as usize
-    }
-}
-
 pub type Files = BTreeMap<&'static str, String>;
 
 /// Writes a history with branches and merges, in which no content occurs twice.
 pub fn random_history(seed: u64, commits: usize) -> Origin {
     let origin = Origin::new();
-    let mut random = Random(seed);
+    let mut random = Random::new(seed);
     let mut branches: Vec<(String, usize, Files)> = Vec::new();
     let mut stream = String::new();
     for number in 1..=commits {
         let (from, merged, mut state) = match branches.len() {
             0 => (None, None, Files::new()),
             count => {
-                let (_, from, state) = &branches[random.below(count)];
-                let (_, other, theirs) = &branches[random.below(count)];
+                let (_, from, state) = &branches[random.index(count)];
+                let (_, other, theirs) = &branches[random.index(count)];
                 let mut state = state.clone();
-                let merged = (from != other && random.below(3) == 0).then_some(*other);
+                let merged = (from != other && random.index(3) == 0).then_some(*other);
                 if merged.is_some() {
                     merge(&mut state, theirs, &mut random);
                 }
                 (Some(*from), merged, state)
             }
         };
-        if merged.is_none() || random.below(4) == 0 {
-            let path = PATHS[random.below(PATHS.len())];
-            match random.below(5) {
+        if merged.is_none() || random.index(4) == 0 {
+            let path = PATHS[random.index(PATHS.len())];
+            match random.index(5) {
                 0 => drop(state.remove(path)),
                 _ => drop(state.insert(path, format!("content {number}\n"))),
             }
         }
-        let name = format!("branch{}", random.below(3));
+        let name = format!("branch{}", random.index(3));
         write_commit(&mut stream, &name, number, from, merged, &state);
         branches.retain(|(other, _, _)| *other != name);
         branches.push((name, number, state));
@@ -74,7 +62,7 @@ pub fn random_history(seed: u64, commits: usize) -> Origin {
 /// Takes each path from one of the two sides.
 fn merge(ours: &mut Files, theirs: &Files, random: &mut Random) {
     for path in PATHS {
-        if random.below(2) == 0 {
+        if random.index(2) == 0 {
             match theirs.get(path) {
                 Some(content) => drop(ours.insert(path, content.clone())),
                 None => drop(ours.remove(path)),

@@ -107,21 +107,6 @@ pub fn files_with(folder: &Path, text: &str) -> Vec<PathBuf> {
     found
 }
 
-/// A pseudo-random generator with a seed, so that failures can be repeated.
-#[derive(Debug)]
-pub struct Random(pub u64);
-
-impl Random {
-    /// Returns a number below `end`, using SplitMix64.
-    pub fn below(&mut self, end: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) % end
-    }
-}
-
 /// Sends a signal such as `-TERM` to a process of the tests.
 pub fn send_signal(pid: impl Into<u64>, signal: &str) {
     let sent = Command::new("kill").args([signal, &pid.into().to_string()]).status().unwrap();

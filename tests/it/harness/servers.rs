@@ -20,7 +20,7 @@ pub const AWS: &str = "AETERNA_TEST_AWS_URL";
 
 /// Returns a local address at which nothing listens.
 pub fn free_address() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+    aeterna_testkit::free_address().unwrap()
 }
 
 /// Returns user, password, address and path from the URL of a server that the test runner has started.

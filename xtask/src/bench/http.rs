@@ -1,6 +1,6 @@
 //! An HTTP client for servers on loopback, which measures response times.
 
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -126,11 +126,6 @@ impl Client {
             .context("the answer broke off")?;
         Ok(Answer { status, body, elapsed: started.elapsed() })
     }
-}
-
-/// Returns a loopback address at which nothing listens.
-pub(crate) fn free_address() -> Result<SocketAddr> {
-    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?)
 }
 
 /// Waits until `server` accepts connections at `address`.

@@ -7,10 +7,10 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, Command};
 
+use aeterna_testkit::Random;
 use anyhow::{Context, Result, bail};
 
 use super::corpus::{Corpus, git};
-use super::patterns::Random;
 use crate::children::{self, Running};
 
 /// Makes a corpus without text cause an error instead of an endless loop.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use aeterna_testkit::Random;
 use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 
@@ -49,33 +50,6 @@ const FIXED: [&str; 6] = [
     "(EINVAL|ENOMEM|ENODEV);",
     "0x[0-9a-f]{8}, 0x[0-9a-f]{8}",
 ];
-
-/// A splitmix64 generator, whose output is the same on every platform and in every version.
-pub(crate) struct Random(u64);
-
-impl Random {
-    pub(crate) fn new(seed: u64) -> Self {
-        Self(seed)
-    }
-
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    }
-
-    /// Returns a number in `0..end`, or 0 if `end` is 0.
-    pub(crate) fn below(&mut self, end: usize) -> usize {
-        let end = u128::try_from(end).unwrap_or_default();
-        usize::try_from((u128::from(self.next()) * end) >> 64).unwrap_or_default()
-    }
-
-    pub(crate) fn choose<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
-        items.get(self.below(items.len()))
-    }
-}
 
 /// Samples patterns from the text files of a folder.
 pub(crate) struct Sampler<'a> {
@@ -132,7 +106,7 @@ impl<'a> Sampler<'a> {
             return Ok(None);
         };
         let tokens = tokens(&line);
-        let choice = self.random.below(100);
+        let choice = self.random.scaled_index(100);
         let Some(&(start, end)) = self.random.choose(&tokens) else {
             return Ok(None);
         };
@@ -142,7 +116,7 @@ impl<'a> Sampler<'a> {
             0..35 => Some(name.to_owned()),
             // The beginning of a name, as while typing.
             35..50 => {
-                let length = 3 + self.random.below(name.len() - 2);
+                let length = 3 + self.random.scaled_index(name.len() - 2);
                 Some(name[..length].to_owned())
             }
             // The middle of a name.
@@ -150,7 +124,7 @@ impl<'a> Sampler<'a> {
             // Some neighbouring names with the text between them.
             60..85 => {
                 let following: Vec<_> = tokens.iter().filter(|token| token.0 > start).collect();
-                let last = following.get(self.random.below(following.len().min(3)));
+                let last = following.get(self.random.scaled_index(following.len().min(3)));
                 last.map(|token| line[start..token.1].to_owned())
             }
             // Any part of the line.
@@ -160,9 +134,9 @@ impl<'a> Sampler<'a> {
     }
 
     fn slice(&mut self, text: &str, shortest: usize, longest: usize) -> Option<String> {
-        let length = shortest + self.random.below(longest - shortest + 1);
+        let length = shortest + self.random.scaled_index(longest - shortest + 1);
         let length = length.min(text.len());
-        let start = self.random.below(text.len() - length + 1);
+        let start = self.random.scaled_index(text.len() - length + 1);
         text.get(start..start + length).map(str::to_owned)
     }
 
@@ -171,14 +145,14 @@ impl<'a> Sampler<'a> {
             return Ok(None);
         };
         let half = one.len() / 2;
-        Ok(Some(match self.random.below(7) {
+        Ok(Some(match self.random.scaled_index(7) {
             0 => format!(r"\b{one}\b"),
             1 => format!("{}[a-z0-9_]+", &one[..half.max(3)]),
             2 => format!("({one}|{other})"),
             3 => format!(r"{one} *\("),
             4 => format!("{}[A-Za-z0-9_]*{}", &one[..half], &one[half + 1..]),
             5 => {
-                let at = 1 + self.random.below(one.len() - 1);
+                let at = 1 + self.random.scaled_index(one.len() - 1);
                 format!("{}[A-Za-z0-9_]{}", &one[..at], &one[at + 1..])
             }
             _ => {
@@ -255,14 +229,6 @@ mod tests {
     #[test]
     fn names_are_found() {
         assert_eq!(tokens("if (foo_bar(a1b, x))"), [(4, 11), (12, 15)]);
-    }
-
-    #[test]
-    fn the_generator_never_changes() {
-        // From the reference implementation of splitmix64 with seed 1234567.
-        let mut random = Random::new(1_234_567);
-        assert_eq!(random.next(), 6_457_827_717_110_365_317);
-        assert_eq!(random.next(), 3_203_168_211_198_807_973);
     }
 
     #[test]

@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::Random;
 use anyhow::{Context, Result, bail};
 
 use super::Bench;
 use super::engines::aeterna::{Aeterna, Stage};
 use super::engines::zoekt::{self, Symbols, Zoekt};
 use super::engines::{Engine, Want};
-use super::patterns::{Kind, Pattern, Random};
+use super::patterns::{Kind, Pattern};
 use super::results::Push;
 use super::{imports, indexing};
 use crate::children;

@@ -8,23 +8,12 @@ use std::time::Duration;
 use aeterna_cluster::consensus::Consensus;
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
 use aeterna_cluster::shard_map::{Assignment, Command, ShardMap};
+use aeterna_testkit::Random;
 
 use super::group::{Group, SHARDS, join, name, with_timeout};
 
 const VOTERS: usize = 5;
 const FAULTS: usize = 14;
-
-/// A pseudo-random sequence that depends only on its seed (splitmix64).
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, limit: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((mixed ^ (mixed >> 31)) % limit as u64) as usize
-    }
-}
 
 #[derive(Default)]
 struct History {
@@ -85,14 +74,14 @@ fn follow(node: Arc<Consensus>, history: Shared) {
 }
 
 /// Assigns shards to random nodes, based on the map of one node and proposed through another.
-async fn client(group: Arc<Group>, history: Shared, mut luck: Random) {
+async fn client(group: Arc<Group>, history: Shared, mut random: Random) {
     loop {
-        tokio::time::sleep(Duration::from_millis(luck.below(300) as u64)).await;
+        tokio::time::sleep(Duration::from_millis(random.index(300) as u64)).await;
         let numbers = group.numbers();
-        let (seen, asked) = (luck.below(numbers.len()), luck.below(numbers.len()));
+        let (seen, asked) = (random.index(numbers.len()), random.index(numbers.len()));
         let map = group.node(numbers[seen]).map();
-        let shard = ShardId(luck.below(SHARDS as usize) as u32);
-        let (seen, owner) = (map.shard(shard).unwrap().epoch, name(luck.below(VOTERS)));
+        let shard = ShardId(random.index(SHARDS as usize) as u32);
+        let (seen, owner) = (map.shard(shard).unwrap().epoch, name(random.index(VOTERS)));
         let assignment = Assignment { shard, seen, owner: owner.clone(), replicas: Vec::new() };
         let command = Command::Assign { assignments: vec![assignment] };
         let same = map.shard(shard).unwrap().owner.as_ref() == Some(&owner);
@@ -103,10 +92,10 @@ async fn client(group: Arc<Group>, history: Shared, mut luck: Random) {
     }
 }
 
-async fn fault(group: &Group, history: &Shared, luck: &mut Random) {
+async fn fault(group: &Group, history: &Shared, random: &mut Random) {
     let nodes: Vec<usize> = (0..VOTERS).collect();
-    let (one, split) = (luck.below(VOTERS), 1 + luck.below(VOTERS - 1));
-    match luck.below(6) {
+    let (one, split) = (random.index(VOTERS), 1 + random.index(VOTERS - 1));
+    match random.index(6) {
         0 | 1 => {
             group.restart(one).await;
             follow(group.node(one), history.clone());
@@ -143,15 +132,15 @@ async fn run(seed: u64) {
         follow(group.node(number), history.clone());
         assert_eq!(group.propose(join(number, 100)).await, [Ok(())]);
     }
-    let client = |seed| tokio::spawn(client(group.clone(), history.clone(), Random(seed)));
+    let client = |seed| tokio::spawn(client(group.clone(), history.clone(), Random::new(seed)));
     let clients: Vec<_> = (0..3).map(|number| client(seed * 31 + number)).collect();
-    let mut luck = Random(seed);
+    let mut random = Random::new(seed);
     for number in 0..FAULTS {
-        tokio::time::sleep(Duration::from_millis(luck.below(3000) as u64)).await;
-        fault(&group, &history, &mut luck).await;
+        tokio::time::sleep(Duration::from_millis(random.index(3000) as u64)).await;
+        fault(&group, &history, &mut random).await;
         if number == FAULTS / 2 {
             group.heal();
-            replace_disk(&group, &history, luck.below(VOTERS)).await;
+            replace_disk(&group, &history, random.index(VOTERS)).await;
         }
     }
     for client in clients {

@@ -41,7 +41,7 @@ pub(crate) struct Launch<'a> {
 impl Node {
     pub(crate) fn new(number: usize, folder: &Path) -> Result<Self> {
         let name = format!("node-{number}");
-        let [http, gossip] = servers::free_ports::<2>()?;
+        let [http, gossip] = aeterna_testkit::free_ports::<2>()?;
         let address = SocketAddr::from(([127, 0, 0, 1], http));
         let gossip = SocketAddr::from(([127, 0, 0, 1], gossip));
         let data = folder.join(&name);

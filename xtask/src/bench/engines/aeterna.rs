@@ -74,7 +74,7 @@ impl Aeterna {
         data: &Path,
         add: impl FnOnce(&mut Command, SocketAddr),
     ) -> Result<Self> {
-        let address = http::free_address()?;
+        let address = aeterna_testkit::free_address()?;
         let mut command = Command::new(binary);
         command.args(["serve", "--listen", &address.to_string(), "--data"]).arg(data);
         // Queries repeat, and must not be answered from the cache.

@@ -76,7 +76,7 @@ pub(crate) struct Zoekt {
 impl Zoekt {
     pub(crate) fn serve(folder: &Path) -> Result<Self> {
         let (_, server) = programs().context("zoekt-webserver is not in PATH")?;
-        let address = http::free_address()?;
+        let address = aeterna_testkit::free_address()?;
         let mut command = Command::new(server);
         command.arg("-index").arg(folder).args(["-listen", &address.to_string(), "-rpc"]);
         let mut server = Running::start(command.stdout(Stdio::null()).stderr(Stdio::null()))?;

@@ -6,6 +6,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, LazyLock};
 
+use aeterna_testkit::Random;
 use anyhow::{Context, Result, bail};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -45,40 +46,28 @@ pub(super) fn word(rank: u64) -> &'static str {
 }
 
 fn made(rank: u64) -> String {
-    let mut chance = Chance(rank << 20);
-    let syllables = 1 + u64::from(rank > 100) + chance.next() % 2;
+    let mut random = Random::new(rank << 20);
+    let syllables = 1 + u64::from(rank > 100) + random.next_u64() % 2;
     let mut word = String::new();
     for _ in 0..syllables {
         for parts in [BEGINNINGS, MIDDLES, ENDS] {
             let count = parts.split(' ').count() as u64;
-            word.extend(parts.split(' ').nth((chance.next() % count) as usize));
+            word.extend(parts.split(' ').nth((random.next_u64() % count) as usize));
         }
     }
     word
 }
 
-/// A pseudo-random generator whose output only depends on the seed.
-struct Chance(u64);
-
-impl Chance {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ mixed >> 31
+fn words(random: &mut Random, count: u64) -> String {
+    let mut text = String::new();
+    for place in 0..count {
+        let part = (random.next_u64() >> 11) as f64 / (1u64 << 53) as f64;
+        let rank = (WORDS as f64).powf(part) as u64;
+        let space = if place == 0 { "" } else { " " };
+        // Writing to a string does not fail.
+        let _ = write!(text, "{space}{}", word(rank - 1));
     }
-
-    fn words(&mut self, count: u64) -> String {
-        let mut text = String::new();
-        for place in 0..count {
-            let part = (self.next() >> 11) as f64 / (1u64 << 53) as f64;
-            let rank = (WORDS as f64).powf(part) as u64;
-            let space = if place == 0 { "" } else { " " };
-            // Writing to a string does not fail.
-            let _ = write!(text, "{space}{}", word(rank - 1));
-        }
-        text
-    }
+    text
 }
 
 impl Forge {
@@ -214,23 +203,23 @@ impl Shared {
     }
 
     fn issue(&self, number: u64) -> Value {
-        let mut chance = Chance(number);
+        let mut random = Random::new(number);
         let title = {
-            let count = 4 + chance.next() % 6;
-            chance.words(count)
+            let count = 4 + random.next_u64() % 6;
+            words(&mut random, count)
         };
         let body = {
-            let count = 20 + chance.next() % 200;
-            chance.words(count)
+            let count = 20 + random.next_u64() % 200;
+            words(&mut random, count)
         };
         let created = FIRST + number as i64 * EVERY;
         let comments = self.comments.lock();
         let later = comments.get(&number).map(|(at, _)| *at);
         let labels = ["kind/bug", "kind/feature", "area/parser", "area/ui"];
         json!({
-            "number": number, "title": title, "body": body, "user": {"login": format!("user{}", chance.next() % 1000)},
-            "state": if chance.next().is_multiple_of(4) { "open" } else { "closed" },
-            "labels": [{"name": labels[(chance.next() % 4) as usize]}],
+            "number": number, "title": title, "body": body, "user": {"login": format!("user{}", random.next_u64() % 1000)},
+            "state": if random.next_u64().is_multiple_of(4) { "open" } else { "closed" },
+            "labels": [{"name": labels[(random.next_u64() % 4) as usize]}],
             "html_url": format!("https://git.example/{OWNER}/{REPOSITORY}/issues/{number}"),
             "created_at": text_of(created), "updated_at": text_of(later.unwrap_or(created + EVERY)),
             "comments": number % 2 + u64::from(later.is_some()),
@@ -238,9 +227,9 @@ impl Shared {
     }
 
     fn comments_of(&self, number: u64) -> Value {
-        let mut chance = Chance(number << 32);
+        let mut random = Random::new(number << 32);
         let comment = |text: String, at| json!({"body": text, "created_at": text_of(at), "user": {"login": "user1"}});
-        let mut all = vec![comment(chance.words(40), FIRST)];
+        let mut all = vec![comment(words(&mut random, 40), FIRST)];
         let comments = self.comments.lock();
         all.extend(comments.get(&number).map(|(at, text)| comment(text.clone(), *at)));
         Value::Array(all)
