@@ -84,7 +84,7 @@ fn failed(failed: Failed) -> Status {
 impl NodeService {
     pub fn new(cluster: Arc<Cluster>, state: Arc<AppState>, router: Router) -> Self {
         let searches = Searches::default();
-        Self { answers: cluster.answers(), cluster, state, router, searches }
+        Self { answers: cluster.control_service(), cluster, state, router, searches }
     }
 }
 
@@ -133,8 +133,11 @@ impl Node for NodeService {
         let wanted: Wanted =
             message.shards.iter().map(|shard| (shard.shard, shard.epoch)).collect();
         let span = tracing::info_span!("part", request_id = %message.request_id, trace_id = %message.trace_id, otel.kind = traces::server());
-        traces::continued(&span, traces::HEADERS.map(|name| metadata.get(name)?.to_str().ok()));
-        let by = state.access.told(&message.caller, &message.request_id)?;
+        traces::continue_trace(
+            &span,
+            traces::HEADERS.map(|name| metadata.get(name)?.to_str().ok()),
+        );
+        let by = state.access.decode_caller(&message.caller, &message.request_id)?;
         let key = (node, message.search);
         let request = SearchRequest { caller: number_of(&by), ..engine_request(state, message) };
         let running = Running { _permit: permit, _counted: self.cluster.metrics().part_running() };

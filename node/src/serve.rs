@@ -133,7 +133,7 @@ pub fn run<F: Future<Output = ()> + Send + 'static>(
     let outcome = runtime.block_on(serve(loaded, tls, options, index, &stop));
     // A blocking thread in a search or a read cannot be cancelled, and its result is no longer
     // needed.
-    runtime.shutdown_timeout(stop.left_of(limit).min(THREADS_TIMEOUT));
+    runtime.shutdown_timeout(stop.remaining(limit).min(THREADS_TIMEOUT));
     drop(traces);
     outcome
 }
@@ -374,7 +374,7 @@ async fn end(
     tokio::select! {
         () = ending => {}
         () = stop.hurry.cancelled() => {}
-        () = tokio::time::sleep(stop.left_of(timeout * END_SHARE / 100)) => {
+        () = tokio::time::sleep(stop.remaining(timeout * END_SHARE / 100)) => {
             tracing::warn!("work was still running when the time for the shutdown had passed; it continues at the next start");
         }
     }

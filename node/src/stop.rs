@@ -58,7 +58,7 @@ impl Stop {
     }
 
     /// Returns how much of `limit` is left since the shutdown began; all of it before that.
-    pub fn left_of(&self, limit: Duration) -> Duration {
+    pub fn remaining(&self, limit: Duration) -> Duration {
         self.asked_at.get().map_or(limit, |asked| limit.saturating_sub(asked.elapsed()))
     }
 
@@ -121,11 +121,11 @@ mod tests {
     #[test]
     fn the_time_limit_covers_the_whole_shutdown() {
         let (stop, limit) = (Stop::default(), Duration::from_secs(30));
-        assert_eq!(stop.left_of(limit), limit);
+        assert_eq!(stop.remaining(limit), limit);
         stop.asked_at.set(Instant::now() - limit / 3).unwrap();
         stop.begin();
         stop.signal();
-        assert!(stop.left_of(limit) <= limit * 2 / 3);
-        assert_eq!(stop.left_of(limit / 3), Duration::ZERO);
+        assert!(stop.remaining(limit) <= limit * 2 / 3);
+        assert_eq!(stop.remaining(limit / 3), Duration::ZERO);
     }
 }

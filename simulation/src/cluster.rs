@@ -191,7 +191,10 @@ impl Cluster {
         }
         for (number, life) in self.running_nodes() {
             let is_past = life.router.map().incarnation() > life.consensus.incarnation();
-            if is_past && life.consensus.has_a_past() && self.slots[number].machine.is_running() {
+            if is_past
+                && life.consensus.has_been_member()
+                && self.slots[number].machine.is_running()
+            {
                 self.checker.log(|| format!("node {number} hears of a newer group, and restarts"));
                 self.crash(number, RESTART, false)?;
             }

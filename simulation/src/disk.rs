@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_cluster::consensus::Pace;
+use aeterna_cluster::consensus::DiskScheduler;
 use aeterna_testkit::Random;
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -169,7 +169,7 @@ impl DiskLatency {
 }
 
 #[async_trait]
-impl Pace for DiskLatency {
+impl DiskScheduler for DiskLatency {
     async fn turn(&self) {
         let wait = self.next();
         if !wait.is_zero() {

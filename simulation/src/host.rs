@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use aeterna_cluster::name::{Epoch, ShardId};
-use aeterna_cluster::supervisor::{Held, HeldState, HostError, ShardHost};
+use aeterna_cluster::supervisor::{HostError, HostedShard, HostedState, ShardHost};
 use aeterna_repo::catalog::Fence;
 use aeterna_repo::cold_storage::ColdStorage;
 use aeterna_repo::shards::{
@@ -420,17 +420,17 @@ impl ShardHost for Host {
         released.map_err(|error| HostError::Failed(error.to_string()))
     }
 
-    fn held(&self) -> Vec<Held> {
-        let held = self.shards.all_held().into_iter().map(|held| Held {
+    fn held(&self) -> Vec<HostedShard> {
+        let held = self.shards.all_held().into_iter().map(|held| HostedShard {
             shard: ShardId(held.shard),
             epoch: Epoch(held.epoch),
             state: match held.state() {
-                ShardState::Restoring { .. } => HeldState::Opening,
-                ShardState::Serving => HeldState::Serving,
-                ShardState::HandedOver => HeldState::HandedOver,
-                ShardState::Replica => HeldState::Replica,
-                ShardState::Releasing => HeldState::Closing,
-                ShardState::Failed { .. } => HeldState::Failed,
+                ShardState::Restoring { .. } => HostedState::Opening,
+                ShardState::Serving => HostedState::Serving,
+                ShardState::HandedOver => HostedState::HandedOver,
+                ShardState::Replica => HostedState::Replica,
+                ShardState::Releasing => HostedState::Closing,
+                ShardState::Failed { .. } => HostedState::Failed,
             },
             bytes: 100 * self.indexes.documents(held.shard).len() as u64,
         });

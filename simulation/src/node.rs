@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
 use aeterna_cluster::name::{NodeName, ShardId};
-use aeterna_cluster::peers::Answers;
+use aeterna_cluster::peers::ControlService;
 use aeterna_cluster::router::{Router, Target};
 use aeterna_cluster::shard_map::Command;
 use aeterna_cluster::supervisor::rules::Rules;
@@ -189,7 +189,7 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
     let ending = Shutdown::begin();
     let running = RunningNode { consensus, router, host, supervisor, ending };
     let node = Node {
-        answers: Answers {
+        answers: ControlService {
             consensus: Arc::clone(&running.consensus),
             router: Arc::clone(&running.router),
             proposals: Arc::clone(running.supervisor.proposals()),
@@ -323,7 +323,7 @@ pub struct Move {
 }
 
 struct Node {
-    answers: Answers,
+    answers: ControlService,
     life: RunningNode,
     calls: Arc<Calls>,
     heartbeats: Arc<Heartbeats>,

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aeterna_cluster::consensus::{Pace, RaftDisk, RaftNode};
+use aeterna_cluster::consensus::{DiskScheduler, RaftDisk, RaftNode};
 use aeterna_cluster::name::{Epoch, ShardId};
 use aeterna_cluster::shard_map::ShardMap;
 use aeterna_repo::cold_storage::{ClusterClaim, ColdLimits, ColdStorage};
@@ -18,7 +18,7 @@ use crate::store::Bucket;
 struct NoDelay;
 
 #[async_trait]
-impl Pace for NoDelay {
+impl DiskScheduler for NoDelay {
     async fn turn(&self) {}
 }
 
@@ -53,8 +53,8 @@ impl Survivor {
                 let known = highest.entry(ShardId(shard)).or_default();
                 *known = (*known).max(Epoch(epoch));
             }
-            let map = known.context("nobody has a shard map")?.made_anew(number, &highest);
-            old.make_anew_on(new, node, number, map, remains.as_ref()).await?;
+            let map = known.context("nobody has a shard map")?.recreated(number, &highest);
+            old.recreate_on(new, node, number, map, remains.as_ref()).await?;
             Ok(made)
         })
     }

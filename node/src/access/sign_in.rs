@@ -144,7 +144,7 @@ impl Access {
 
     /// Decodes the caller that another node has sent. Versions without access control send none,
     /// which is accepted only if this node has no access control either.
-    pub fn told(&self, caller: &[u8], request_id: &str) -> Result<Arc<Caller>, Status> {
+    pub fn decode_caller(&self, caller: &[u8], request_id: &str) -> Result<Arc<Caller>, Status> {
         let caller = match caller {
             [] if self.is_on() => {
                 return Err(Status::unauthenticated(

@@ -1,6 +1,6 @@
 //! How much repositories are used.
 
-use aeterna_repo::catalog::{RepositoryUsage as Stored, Used};
+use aeterna_repo::catalog::{RepositoryUsage as Stored, UsageCounts};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use utoipa::ToSchema;
@@ -47,15 +47,15 @@ fn day(at: OffsetDateTime) -> String {
     time_of(at).chars().take("2026-12-21".len()).collect()
 }
 
-impl From<(OffsetDateTime, Used)> for DayUsage {
-    fn from((at, Used { searches, reads }): (OffsetDateTime, Used)) -> Self {
+impl From<(OffsetDateTime, UsageCounts)> for DayUsage {
+    fn from((at, UsageCounts { searches, reads }): (OffsetDateTime, UsageCounts)) -> Self {
         Self { day: day(at), searches, reads }
     }
 }
 
 impl From<Stored> for RepositoryUsage {
     fn from(one: Stored) -> Self {
-        let Used { searches, reads } = one.used;
+        let UsageCounts { searches, reads } = one.used;
         let (id, last_used) = (one.id.to_string(), day(one.last));
         Self { id, name: one.name, searches, reads, last_used }
     }

@@ -12,7 +12,7 @@ pub struct Busy(Mutex<HashMap<NodeName, Instant>>);
 
 impl Busy {
     /// Records that a node asked for a pause of `again_after`.
-    pub fn says(&self, node: &NodeName, again_after: Duration) {
+    pub fn pause(&self, node: &NodeName, again_after: Duration) {
         let mut until = self.0.lock();
         until.retain(|_, until| *until > Instant::now());
         until.insert(node.clone(), Instant::now() + again_after);
@@ -34,9 +34,9 @@ mod tests {
     fn a_node_is_busy_until_its_pause_ends() {
         let (busy, name) = (Busy::default(), "node-1".parse().unwrap());
         assert_eq!(busy.left(&name), None);
-        busy.says(&name, Duration::from_secs(60));
+        busy.pause(&name, Duration::from_secs(60));
         assert!(busy.left(&name).is_some_and(|left| left > Duration::from_secs(50)));
-        busy.says(&name, Duration::ZERO);
+        busy.pause(&name, Duration::ZERO);
         assert_eq!(busy.left(&name), None);
     }
 }

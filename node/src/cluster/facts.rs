@@ -8,11 +8,11 @@ use aeterna_cluster::consensus;
 use aeterna_cluster::gossip::{Facts, GroupFacts, KnownVoters, RestoreProgress};
 use aeterna_cluster::name::ShardId;
 
-use aeterna_repo::{DiskSpace, HeldShard, ShardState};
+use aeterna_repo::{DiskSpace, ShardState, ShardStatus};
 
 use super::Cluster;
 
-pub const TELL_EVERY: Duration = Duration::from_millis(500);
+pub const PUBLISH_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns the space on a folder's disk; zeros if the system does not report it.
 pub fn disk(folder: &Path) -> DiskSpace {
@@ -55,7 +55,7 @@ impl Cluster {
         Facts {
             // A node that cannot fetch the map, such as for a wrong certificate, could not serve
             // any shard that it gets.
-            ready: self.lacks_map().is_none(),
+            ready: self.missing_map_reason().is_none(),
             draining: self.is_draining(),
             group: self.group_facts(),
             voters: self.known_voters(),
@@ -89,7 +89,7 @@ impl Cluster {
     }
 
     /// Returns the progress of shards that are being restored to this disk.
-    fn restoring(&self, held: &[HeldShard]) -> BTreeMap<ShardId, RestoreProgress> {
+    fn restoring(&self, held: &[ShardStatus]) -> BTreeMap<ShardId, RestoreProgress> {
         let doing = self.supervisor.status().doing;
         let restoring = held.iter().filter_map(|held| {
             let ShardState::Restoring { done, total } = held.state else { return None };

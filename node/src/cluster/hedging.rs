@@ -43,12 +43,12 @@ impl Hedging {
     }
 
     /// Records a call, which adds to the budget.
-    pub fn asked(&self) {
+    pub fn record_call(&self) {
         let mut known = self.known.lock();
         known.allowed = (known.allowed + self.share).min(BURST);
     }
 
-    pub fn answered_after(&self, elapsed: Duration) {
+    pub fn record_latency(&self, elapsed: Duration) {
         let mut known = self.known.lock();
         if known.recent.len() < RECENT {
             known.recent.push(elapsed);
@@ -95,12 +95,12 @@ mod tests {
         let hedging = Hedging::new(LEAST, 10);
         assert_eq!(hedging.bound(), Some(LEAST));
         for number in 0..2 * RECENT as u64 {
-            hedging.answered_after(Duration::from_millis(number % 100));
+            hedging.record_latency(Duration::from_millis(number % 100));
         }
         let bound = hedging.bound().unwrap_or_default();
         assert!((280..300).contains(&bound.as_millis()), "{bound:?}");
         // Only recent answers count.
-        (0..RECENT).for_each(|_| hedging.answered_after(Duration::from_millis(1)));
+        (0..RECENT).for_each(|_| hedging.record_latency(Duration::from_millis(1)));
         assert_eq!(hedging.bound(), Some(LEAST));
         assert_eq!(Hedging::new(LEAST, 0).bound(), None);
     }
@@ -111,11 +111,11 @@ mod tests {
         assert!(!hedging.take(1), "none was made");
         let mut twice = 0;
         for _ in 0..1_000 {
-            hedging.asked();
+            hedging.record_call();
             twice += usize::from(hedging.take(1));
         }
         assert!((98..=100).contains(&twice), "{twice}");
-        (0..10_000).for_each(|_| hedging.asked());
+        (0..10_000).for_each(|_| hedging.record_call());
         let burst = (0..1_000).filter(|_| hedging.take(1)).count();
         assert_eq!(burst, BURST as usize);
     }

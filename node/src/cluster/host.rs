@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aeterna_cluster::name::{Epoch, ShardId};
-use aeterna_cluster::supervisor::{Held, HeldState, HostError, ShardHost};
+use aeterna_cluster::supervisor::{HostError, HostedShard, HostedState, ShardHost};
 use aeterna_repo::{ManagerError, RepoManager, ShardSource, ShardState};
 use async_trait::async_trait;
 
@@ -80,17 +80,17 @@ impl ShardHost for Host {
         released.map_err(|error| HostError::Failed(error.to_string()))
     }
 
-    fn held(&self) -> Vec<Held> {
-        let held = self.manager.shard_states().into_iter().map(|held| Held {
+    fn held(&self) -> Vec<HostedShard> {
+        let held = self.manager.shard_states().into_iter().map(|held| HostedShard {
             shard: ShardId(held.shard),
             epoch: Epoch(held.epoch),
             state: match held.state {
-                ShardState::Restoring { .. } => HeldState::Opening,
-                ShardState::Serving => HeldState::Serving,
-                ShardState::HandedOver => HeldState::HandedOver,
-                ShardState::Replica => HeldState::Replica,
-                ShardState::Releasing => HeldState::Closing,
-                ShardState::Failed { .. } => HeldState::Failed,
+                ShardState::Restoring { .. } => HostedState::Opening,
+                ShardState::Serving => HostedState::Serving,
+                ShardState::HandedOver => HostedState::HandedOver,
+                ShardState::Replica => HostedState::Replica,
+                ShardState::Releasing => HostedState::Closing,
+                ShardState::Failed { .. } => HostedState::Failed,
             },
             bytes: held.bytes,
         });

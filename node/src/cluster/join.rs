@@ -22,7 +22,7 @@ use tonic::transport::server::TcpIncoming;
 
 use super::busy::Busy;
 use super::certificates::{self, NodeCertificates};
-use super::facts::TELL_EVERY;
+use super::facts::PUBLISH_INTERVAL;
 use super::hedging::Hedging;
 use super::host::Host;
 use super::metrics::ClusterMetrics;
@@ -311,7 +311,7 @@ impl Cluster {
     async fn publish_facts(&self) {
         loop {
             self.membership.update(self.facts()).await;
-            tokio::time::sleep(TELL_EVERY).await;
+            tokio::time::sleep(PUBLISH_INTERVAL).await;
         }
     }
 

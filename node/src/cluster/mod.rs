@@ -82,7 +82,7 @@ const ID_TRIES: usize = 64;
 /// If the shard map was not checked for this long, the process was paused or is overloaded.
 const MAX_MAP_CHECK_AGE: Duration = Duration::from_secs(2);
 /// Time limit for fetching a newer shard map.
-pub const REFRESH: Duration = Duration::from_secs(5);
+pub const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
 /// Metadata key of a refusal, with the version of the refusing node's shard map.
 const MAP_VERSION: &str = "aeterna-map-version";
 
@@ -99,7 +99,7 @@ pub struct Opening {
 
 /// Returns an id for a new repository whose shard this node serves, or `None` if it serves none.
 /// Without a cluster, any id will do.
-pub fn id_here(cluster: Option<&Cluster>) -> Option<RepositoryId> {
+pub fn local_repository_id(cluster: Option<&Cluster>) -> Option<RepositoryId> {
     let mut ids = std::iter::repeat_with(|| RepositoryId(Uuid::now_v7())).take(ID_TRIES);
     match cluster {
         Some(cluster) => ids.find(|id| matches!(cluster.place_of(*id), Place::Here)),
@@ -236,12 +236,12 @@ impl Cluster {
     }
 
     /// Returns how long a call to another node may go without any response.
-    pub fn patience(&self) -> Duration {
+    pub fn peer_timeout(&self) -> Duration {
         self.patience
     }
 
     /// Returns the handler of the cluster's internal calls.
-    pub fn answers(&self) -> ControlService {
+    pub fn control_service(&self) -> ControlService {
         ControlService {
             consensus: Arc::clone(&self.consensus),
             router: Arc::clone(&self.router),
@@ -255,9 +255,9 @@ impl Cluster {
 
     /// Fetches the newest shard map if it was not checked for a while. After a pause of the process
     /// the map may be old, and other nodes may own this node's former shards.
-    pub async fn be_attentive(&self) {
+    pub async fn refresh_stale_map(&self) {
         if self.router.time_since_map_check() > MAX_MAP_CHECK_AGE
-            && let Err(error) = self.router.refresh(self.map().version() + 1, REFRESH).await
+            && let Err(error) = self.router.refresh(self.map().version() + 1, REFRESH_TIMEOUT).await
         {
             tracing::debug!(%error, "no newer shard map after a pause");
         }
@@ -266,7 +266,7 @@ impl Cluster {
     /// Returns whether this node has had a complete routing table since its start: before that, its
     /// searches would miss shards of other nodes. Gives up after [`GOSSIP_WAIT`], as nodes that
     /// have not gossiped by then are not running.
-    pub fn knows_whom_to_ask(&self) -> bool {
+    pub fn has_complete_routing(&self) -> bool {
         if self.knows_whom_to_ask.load(Ordering::Acquire) {
             return true;
         }
@@ -290,7 +290,7 @@ impl Cluster {
     }
 
     /// Returns a warning about search results if no other node gossips.
-    pub fn searches_alone(&self) -> Option<String> {
+    pub fn isolation_warning(&self) -> Option<String> {
         self.is_cut_off().then(|| {
             format!(
                 "no other node has been heard of: searches go by version {} of the shard map, which may be old, and name the shards of other nodes as missing",
@@ -301,7 +301,7 @@ impl Cluster {
 
     /// Returns why this node has never had a shard map, without which it cannot answer anything;
     /// `None` if it has one.
-    pub fn lacks_map(&self) -> Option<String> {
+    pub fn missing_map_reason(&self) -> Option<String> {
         let ClusterClaim { cluster, founder_name, made_at, .. } = &self.claim;
         // The founder of the Raft group has an empty map until it is a member of the group.
         let has_none = self.map().version() == 0 && !self.consensus.status().is_member();
@@ -325,7 +325,7 @@ impl Cluster {
     async fn log_missing_map(&self) {
         loop {
             tokio::time::sleep(MAP_WARNING_AFTER).await;
-            match self.lacks_map() {
+            match self.missing_map_reason() {
                 Some(why) => tracing::warn!("{why}"),
                 None => return std::future::pending().await,
             }
@@ -372,7 +372,7 @@ impl Cluster {
 
     /// Returns an id for a new repository whose shard is served. A new cluster serves none in its
     /// first seconds, so this waits up to [`FIRST_SHARD`].
-    pub async fn place_for_new(&self) -> (RepositoryId, Place) {
+    pub async fn location_for_new(&self) -> (RepositoryId, Place) {
         let until = Instant::now() + FIRST_SHARD;
         loop {
             let (id, place, is_served) = self.try_place();

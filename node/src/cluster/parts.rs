@@ -6,9 +6,9 @@ use std::sync::Arc;
 use aeterna_cluster::name::NodeName;
 use aeterna_cluster::router::Router;
 use aeterna_cluster::shard_map::ShardMap;
-use aeterna_repo::PlaceParts;
+use aeterna_repo::PartPlacer;
 
-pub fn place_by(router: Arc<Router>) -> Arc<PlaceParts> {
+pub fn place_by(router: Arc<Router>) -> Arc<PartPlacer> {
     Arc::new(move |own, count| spread_shards(&router.map(), own, count))
 }
 

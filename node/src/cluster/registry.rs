@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use aeterna_cluster::gossip::Liveness;
 use aeterna_repo::ManagerError;
-use aeterna_repo::catalog::{NodeFacts, NodeStatus};
+use aeterna_repo::catalog::{NodeReport, NodeStatus};
 
 use super::Cluster;
 
@@ -74,7 +74,7 @@ impl Cluster {
 
     async fn write_row(&self, status: NodeStatus) -> Result<(), ManagerError> {
         let facts = self.facts();
-        let node = NodeFacts {
+        let node = NodeReport {
             name: self.name.to_string(),
             generation: self.generation,
             http: facts.http,

@@ -8,7 +8,7 @@ use aeterna_cluster::gossip::{Liveness, Peer};
 use aeterna_cluster::name::{NodeName, ShardId};
 use aeterna_cluster::peers::Refusal;
 use aeterna_cluster::shard_map::{self, ShardMap};
-use aeterna_repo::{DiskSpace, HeldShard};
+use aeterna_repo::{DiskSpace, ShardStatus};
 
 use super::facts::leads;
 use super::metrics::ClusterGauges;
@@ -137,7 +137,7 @@ impl Cluster {
         let alive = view.peers.values().filter(|peer| peer.alive());
         let held = self.manager.shard_states();
         let copies = || held.iter().filter_map(|held| held.following);
-        let is_ahead = |held: &&HeldShard| {
+        let is_ahead = |held: &&ShardStatus| {
             held.following.is_none() && held.uploaded_generation.unwrap_or(0) != held.generation
         };
         ClusterGauges {
@@ -391,7 +391,7 @@ impl Cluster {
         if not_served > 0 {
             health = Health::Red;
             reasons.push(format!("{not_served} of {shards} shards are not served"));
-            reasons.extend(self.lacks_map());
+            reasons.extend(self.missing_map_reason());
         }
         let mut yellow = |reason: String| {
             health = health.max(Health::Yellow);

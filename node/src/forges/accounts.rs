@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::issues::{AT_ONCE, MAX_READ_TIME, digest, failure};
 use super::{Forges, caller_of};
 use crate::api::connections::ConnectionFilter;
-use crate::cluster::id_here;
+use crate::cluster::local_repository_id;
 
 /// Prefix of the documents' addresses, followed by the id of the connection.
 pub(super) const PREFIX: &str = "accounts/";
@@ -76,7 +76,7 @@ impl Forges {
             // The owner of the repository finds that it no longer has a source, and removes it.
             (Some(id), false) => self.sync(id).await,
             (None, true) => {
-                let Some(id) = id_here(self.cluster.as_deref()) else { return Ok(()) };
+                let Some(id) = local_repository_id(self.cluster.as_deref()) else { return Ok(()) };
                 let name = connection.url.split_once("://").map_or("", |(_, name)| name);
                 let (name, address) =
                     (name.trim_end_matches('/'), format!("{PREFIX}{}", connection.id));

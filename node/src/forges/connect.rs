@@ -37,7 +37,7 @@ fn invalid_parameter(parameter: &'static str, detail: impl ToString) -> ConnectE
 }
 
 #[derive(Debug)]
-pub struct Connecting {
+pub struct ConnectOutcome {
     pub connection: Connection,
     pub is_new: bool,
     /// The first page of its repositories.
@@ -57,7 +57,7 @@ impl Forges {
         &self,
         caller: &Caller,
         request: &ConnectRequest,
-    ) -> Result<Connecting, ConnectError> {
+    ) -> Result<ConnectOutcome, ConnectError> {
         if let Err(glob) = Filter::new(&request.filter.of(ConnectionFilter::default())) {
             return Err(invalid_parameter("filter", format!("{glob:?} is no glob")));
         }
@@ -93,7 +93,7 @@ impl Forges {
         }
         self.asked.notify_one();
         connection.has_webhook = self.add_webhook(&connection, &*forge).await?;
-        Ok(Connecting { connection, is_new, listed })
+        Ok(ConnectOutcome { connection, is_new, listed })
     }
 
     /// Removes a connection; its repositories stay. Refused if the forge's permissions protect

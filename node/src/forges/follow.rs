@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use aeterna_index::RepositoryId;
-use aeterna_repo::catalog::Pending;
+use aeterna_repo::catalog::PendingRepository;
 use aeterna_repo::collection::{ISSUES, collection};
 use aeterna_repo::{DOCUMENTS, ForgeFacts, ISSUE_BRANCHES, ManagerError, NewUrl, Operations};
 
 use super::{Forges, caller_of};
 use crate::api::connections::ConnectionFilter;
-use crate::cluster::{Place, id_here};
+use crate::cluster::{Place, local_repository_id};
 
 /// Interval at which the catalog is checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -40,7 +40,7 @@ impl Forges {
     /// Applies all pending changes. A failure does not stop the others.
     async fn follow_all(&self) -> Result<(), ManagerError> {
         let (catalog, mut outcome) = (self.manager.catalog(), Ok(()));
-        let mut after: Option<Pending> = None;
+        let mut after: Option<PendingRepository> = None;
         loop {
             let page = catalog.pending_connected(after.as_ref(), PAGE).await?;
             let is_last = page.len() < PAGE as usize;
@@ -64,7 +64,7 @@ impl Forges {
         }
     }
 
-    async fn follow_one(&self, pending: &Pending) -> Result<(), ManagerError> {
+    async fn follow_one(&self, pending: &PendingRepository) -> Result<(), ManagerError> {
         let caller = caller_of(&pending.tenant);
         let operations = self.manager.for_caller(&caller);
         let followed = match (pending.repository, pending.connected.wanted) {
@@ -85,7 +85,7 @@ impl Forges {
                 described => Some(described.map(|()| (id, pending.is_own))?),
             },
             (None, true) => {
-                let Some(id) = id_here(self.cluster.as_deref()) else { return Ok(()) };
+                let Some(id) = local_repository_id(self.cluster.as_deref()) else { return Ok(()) };
                 if !self.manager.catalog().reserve(pending, id).await? {
                     // Another node adds the repository.
                     return Ok(());
@@ -98,7 +98,11 @@ impl Forges {
     }
 
     /// Adds, renames or removes the documents with a repository's issues.
-    async fn follow_issues(&self, pending: &Pending, is_there: bool) -> Result<(), ManagerError> {
+    async fn follow_issues(
+        &self,
+        pending: &PendingRepository,
+        is_there: bool,
+    ) -> Result<(), ManagerError> {
         let wanted: ConnectionFilter = serde_json::from_str(&pending.filter).unwrap_or_default();
         let is_wanted = is_there && wanted.issues;
         let catalog = self.manager.catalog();
@@ -109,7 +113,7 @@ impl Forges {
         match pending.issues {
             None if !is_wanted => Ok(()),
             None => {
-                let Some(id) = id_here(self.cluster.as_deref()) else { return Ok(()) };
+                let Some(id) = local_repository_id(self.cluster.as_deref()) else { return Ok(()) };
                 // Store the id first, so that the read permissions are in place before the
                 // documents exist.
                 catalog.set_issues(pending, Some(id)).await?;
@@ -150,7 +154,7 @@ impl Forges {
     async fn add(
         &self,
         operations: &Operations<'_>,
-        pending: &Pending,
+        pending: &PendingRepository,
         id: RepositoryId,
     ) -> Result<(RepositoryId, bool), ManagerError> {
         let (name, url) = (Some(pending.connected.name.clone()), pending.connected.url.clone());
@@ -172,7 +176,7 @@ impl Forges {
     async fn remove(
         &self,
         operations: &Operations<'_>,
-        pending: &Pending,
+        pending: &PendingRepository,
         id: RepositoryId,
     ) -> Result<(), ManagerError> {
         let catalog = self.manager.catalog();
@@ -186,7 +190,7 @@ impl Forges {
     }
 }
 
-fn facts(pending: &Pending) -> ForgeFacts {
+fn facts(pending: &PendingRepository) -> ForgeFacts {
     let told = &pending.connected;
     ForgeFacts {
         name: told.name.clone(),

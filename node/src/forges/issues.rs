@@ -229,7 +229,7 @@ impl IssueSource {
         let catalog = self.forges.manager.catalog();
         // The cursor has been saved since, so these messages are done.
         let known = std::mem::take(&mut cursor.told);
-        catalog.forget_told(self.connection, &self.repository.id, &known).await?;
+        catalog.delete_issue_notifications(self.connection, &self.repository.id, &known).await?;
         for (key, message) in self.run_query().await? {
             if into.is_stopped() {
                 return Err(ManagerError::ShuttingDown);
@@ -239,7 +239,7 @@ impl IssueSource {
             } else if let Some(told) = self.one(key).await? {
                 let comments = self.comments(&told).await?;
                 into.put(document(&told, &comments));
-                self.keep_accounts(&logins(&told, &comments), now()).await?;
+                self.record_accounts(&logins(&told, &comments), now()).await?;
             } else {
                 // It was deleted or transferred, or has become confidential.
                 self.remove(key, into)?;
@@ -275,7 +275,7 @@ impl IssueSource {
         if cursor.names.is_none() && cursor.since.is_some() {
             // The issues were read by a version that did not store participants.
             let authors = into.paths()?.into_iter().filter_map(|(_, path)| author(&path));
-            self.keep_accounts(&authors.collect(), cursor.names_at).await?;
+            self.record_accounts(&authors.collect(), cursor.names_at).await?;
         }
         let names = match self.tickets()?.names(&self.repository).await {
             Ok(Some(names)) => names,
@@ -299,20 +299,20 @@ impl IssueSource {
         }
     }
 
-    async fn keep_accounts(
+    async fn record_accounts(
         &self,
         logins: &BTreeSet<String>,
         reading: i64,
     ) -> Result<(), ManagerError> {
         let of = (self.connection, &*self.repository.id);
-        let new = self.forges.manager.catalog().keep_accounts(of, logins, reading).await?;
+        let new = self.forges.manager.catalog().record_accounts(of, logins, reading).await?;
         self.has_new_accounts.fetch_or(new > 0, Ordering::Relaxed);
         Ok(())
     }
 
     async fn run_query(&self) -> Result<BTreeMap<u64, Uuid>, ManagerError> {
         let catalog = self.forges.manager.catalog();
-        Ok(catalog.told_issues(self.connection, &self.repository.id).await?)
+        Ok(catalog.issue_notifications(self.connection, &self.repository.id).await?)
     }
 
     async fn one(&self, key: u64) -> Result<Option<ForgeTicket>, ManagerError> {
@@ -359,7 +359,7 @@ impl IssueSource {
             cursor.new += u64::from(told.key > before);
             *highest = told.key.max(*highest);
         }
-        self.keep_accounts(&taking_part, begun).await?;
+        self.record_accounts(&taking_part, begun).await?;
         let is_last = page.next.is_none();
         match is_last {
             true => self.finish(cursor, begun, into).await?,
@@ -399,7 +399,7 @@ impl IssueSource {
         if cursor.since.is_none() {
             // All issues were read, so accounts that were not seen no longer participate.
             let of = (self.connection, &*self.repository.id);
-            self.forges.manager.catalog().forget_accounts(of, begun).await?;
+            self.forges.manager.catalog().prune_accounts(of, begun).await?;
             self.has_new_accounts.store(true, Ordering::Relaxed);
         }
         let since = OffsetDateTime::from_unix_timestamp(begun).ok();

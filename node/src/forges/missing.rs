@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 
 use aeterna_forge::Kind;
-use aeterna_repo::catalog::{Connection, Followed, Problem};
+use aeterna_repo::catalog::{Connection, Problem, TrackedRepository};
 use time::{Duration, OffsetDateTime};
 
 use super::scan::RepositoryStatus;
@@ -19,14 +19,14 @@ pub(super) struct MissingRepositories<'a> {
     connection: &'a Connection,
     /// Number of private repositories before the query.
     private: usize,
-    all: Vec<Followed>,
+    all: Vec<TrackedRepository>,
 }
 
-fn is_private(known: &Followed) -> bool {
+fn is_private(known: &TrackedRepository) -> bool {
     known.connected.wanted && !known.connected.public && missing_since(known).is_none()
 }
 
-fn missing_since(known: &Followed) -> Option<i64> {
+fn missing_since(known: &TrackedRepository) -> Option<i64> {
     known.problem.as_ref().and_then(|problem| problem.missing_since)
 }
 
@@ -35,7 +35,7 @@ fn now() -> i64 {
 }
 
 impl<'a> MissingRepositories<'a> {
-    pub(super) fn count(known: &HashMap<String, Followed>) -> usize {
+    pub(super) fn count(known: &HashMap<String, TrackedRepository>) -> usize {
         known.values().filter(|one| is_private(one)).count()
     }
 
@@ -45,24 +45,24 @@ impl<'a> MissingRepositories<'a> {
 
     /// Returns whether to ask the forge about a repository that its list lacks. Those in [`GRACE_PERIOD`]
     /// are skipped.
-    pub(super) fn is_due(known: &Followed) -> bool {
+    pub(super) fn is_due(known: &TrackedRepository) -> bool {
         let stays =
             |since| now() - since < i64::try_from(GRACE_PERIOD.whole_milliseconds()).unwrap_or(0);
         known.connected.wanted && !missing_since(known).is_some_and(stays)
     }
 
-    pub(super) fn push(&mut self, known: Followed) {
+    pub(super) fn push(&mut self, known: TrackedRepository) {
         self.all.push(known);
     }
 
-    pub(super) fn into_statuses(self) -> Vec<(Option<Followed>, RepositoryStatus)> {
+    pub(super) fn into_statuses(self) -> Vec<(Option<TrackedRepository>, RepositoryStatus)> {
         let private = self.all.iter().filter(|one| is_private(one)).count();
         // A list is edited by hand, so missing lines are intended.
         let is_doubted = self.connection.kind != Kind::List.as_str()
             && private >= SUSPICIOUS_COUNT
             && private * 2 >= self.private;
         let Self { connection, all, .. } = self;
-        let word = |known: Followed| {
+        let word = |known: TrackedRepository| {
             let word = match is_doubted && is_private(&known) {
                 true => RepositoryStatus::unconfirmed(connection, &known.connected, doubt()),
                 false => RepositoryStatus::gone(connection, &known.connected),

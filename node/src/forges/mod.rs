@@ -29,7 +29,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-pub use self::connect::{ConnectError, Connecting, webhook_path};
+pub use self::connect::{ConnectError, ConnectOutcome, webhook_path};
 pub use self::filter::Filter;
 pub use self::issues::Issues;
 use crate::api::connections::ConnectionFilter;
@@ -97,7 +97,11 @@ impl Forges {
         Ok(identities.derived(&format!("webhook {connection}")).await?)
     }
 
-    pub async fn heard(&self, connection: Uuid, message: Message) -> Result<(), ManagerError> {
+    pub async fn handle_webhook(
+        &self,
+        connection: Uuid,
+        message: Message,
+    ) -> Result<(), ManagerError> {
         let Message { event, repository, ticket } = message;
         match (event, repository) {
             (Event::Pushed, Some(repository)) => self.on_push(connection, &repository).await,
@@ -108,8 +112,10 @@ impl Forges {
             (Event::Renamed, Some(repository)) => {
                 self.on_discussion(connection, &repository, Some(issues::NAMES)).await
             }
-            (Event::Pushed, None) => self.look_at(connection, false).await,
-            (Event::Changed, None) | (Event::Shared, _) => self.look_at(connection, true).await,
+            (Event::Pushed, None) => self.request_scan(connection, false).await,
+            (Event::Changed, None) | (Event::Shared, _) => {
+                self.request_scan(connection, true).await
+            }
             (Event::Discussed | Event::Renamed, None) | (Event::Other, _) => Ok(()),
         }
     }
@@ -131,7 +137,7 @@ impl Forges {
             Err(elapsed) => elapsed.to_string(),
         };
         tracing::info!(error, "cannot query one repository; scanning the whole forge instead");
-        self.look_at(connection, false).await
+        self.request_scan(connection, false).await
     }
 
     /// Reads changed issues of a repository. The issue that the message names is always read.
@@ -144,19 +150,19 @@ impl Forges {
         let catalog = self.manager.catalog();
         let Some(id) = catalog.issues_of(connection, forge_id).await? else { return Ok(()) };
         if let Some(number) = number {
-            catalog.tell_issue(connection, forge_id, number).await?;
+            catalog.record_issue_notification(connection, forge_id, number).await?;
         }
         self.sync(id).await
     }
 
     /// Schedules an immediate query of a forge; with `has_new_members`, also of its read
     /// permissions.
-    pub async fn look_at(
+    pub async fn request_scan(
         &self,
         connection: Uuid,
         has_new_members: bool,
     ) -> Result<(), ManagerError> {
-        self.manager.catalog().look_at_connection(connection, has_new_members).await?;
+        self.manager.catalog().request_poll(connection, has_new_members).await?;
         self.asked.notify_one();
         Ok(())
     }

@@ -11,7 +11,9 @@ use aeterna_forge::{
     Readers, Visibility,
 };
 use aeterna_repo::ManagerError;
-use aeterna_repo::catalog::{Connected, Connection, Followed, Problem, Restrictions};
+use aeterna_repo::catalog::{
+    Connection, ForgeRepository, Problem, Restrictions, TrackedRepository,
+};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use time::OffsetDateTime;
@@ -126,7 +128,7 @@ impl Forges {
         let mut looking = FuturesUnordered::new();
         loop {
             while looking.len() < MAX_CONCURRENT_SCANS {
-                match self.manager.catalog().take_connection(after(LEASE)).await {
+                match self.manager.catalog().lease_connection(after(LEASE)).await {
                     Ok(Some(connection)) => {
                         looking.push(async move { self.scan_now(&connection).await });
                     }
@@ -151,7 +153,7 @@ impl Forges {
     async fn scan_now(&self, connection: &Connection) {
         let last = i64::try_from(self.readers_last.as_millis()).unwrap_or(i64::MAX);
         if connection.readers_last != Some(last)
-            && let Err(error) = self.manager.catalog().set_readers_last(connection.id, last).await
+            && let Err(error) = self.manager.catalog().set_readers_ttl(connection.id, last).await
         {
             tracing::warn!(%error, "cannot store how long a forge's permissions stay valid");
         }
@@ -170,8 +172,7 @@ impl Forges {
         }
         let failure = told.as_ref().map(|(code, error)| (*code, error.as_str()));
         let catalog = self.manager.catalog();
-        if let Err(error) = catalog.looked_at_connection(connection.id, failure, after(next)).await
-        {
+        if let Err(error) = catalog.record_poll(connection.id, failure, after(next)).await {
             tracing::warn!(%error, "cannot store the result of a forge's scan");
         }
     }
@@ -232,7 +233,7 @@ impl Forges {
     ) -> Result<(), ManagerError> {
         if since.elapsed() > LEASE / 4 {
             *since = Instant::now();
-            self.manager.catalog().hold_connection(connection.id, after(LEASE)).await?;
+            self.manager.catalog().renew_connection(connection.id, after(LEASE)).await?;
         }
         Ok(())
     }
@@ -265,16 +266,17 @@ impl Forges {
     async fn store_changes(
         &self,
         told: &Scan<'_>,
-        words: Vec<(Option<Followed>, RepositoryStatus)>,
+        words: Vec<(Option<TrackedRepository>, RepositoryStatus)>,
     ) -> Result<(), ManagerError> {
         let (connection, catalog) = (told.connection, self.manager.catalog());
         let wanted = filter_of(connection);
         // The repository may have been added before the connection included issues.
-        let has_its_issues = |known: &Followed, now: &Connected| {
+        let has_its_issues = |known: &TrackedRepository, now: &ForgeRepository| {
             known.repository.is_none() || known.issues.is_some() == (wanted.issues && now.wanted)
         };
-        let is_followed =
-            |known: &Followed, now: &Connected| known.is_described && has_its_issues(known, now);
+        let is_followed = |known: &TrackedRepository, now: &ForgeRepository| {
+            known.is_described && has_its_issues(known, now)
+        };
         let (mut changed, mut same) = (Vec::new(), Vec::new());
         let (mut problems, mut shown) = (Vec::new(), Vec::new());
         for (known, RepositoryStatus { now, problem, is_shown }) in words {
@@ -305,7 +307,7 @@ impl Forges {
         }
         for (all, is_changed) in [(changed, true), (same, false)] {
             if !all.is_empty() {
-                catalog.keep_connected(connection.id, &all, is_changed).await?;
+                catalog.record_connected(connection.id, &all, is_changed).await?;
             }
         }
         if !shown.is_empty() {
@@ -313,7 +315,7 @@ impl Forges {
             catalog.end_restrictions(connection, &shown).await?;
         }
         if !problems.is_empty() {
-            catalog.keep_problems(connection.id, &problems).await?;
+            catalog.record_problems(connection.id, &problems).await?;
         }
         self.told.notify_one();
         Ok(())
@@ -337,7 +339,7 @@ struct Scan<'a> {
 
 /// The state of a repository on its forge.
 pub(super) struct RepositoryStatus {
-    pub(super) now: Connected,
+    pub(super) now: ForgeRepository,
     /// Why some of the data is missing.
     pub(super) problem: Option<Problem>,
     /// Whether the forge shows the repository to everyone, or to everyone with an account.
@@ -347,18 +349,18 @@ pub(super) struct RepositoryStatus {
 impl RepositoryStatus {
     /// Returns the state for a repository about which the forge gave no information. It may be
     /// private by now, so nobody may find it if the forge's permissions apply.
-    pub(super) fn unconfirmed(by: &Connection, known: &Connected, problem: Problem) -> Self {
+    pub(super) fn unconfirmed(by: &Connection, known: &ForgeRepository, problem: Problem) -> Self {
         let readers = by.by_forge.then(|| list(&BTreeSet::new()));
-        let now = Connected { issue_readers: readers.clone(), readers, ..known.clone() };
+        let now = ForgeRepository { issue_readers: readers.clone(), readers, ..known.clone() };
         Self { now, problem: Some(problem), is_shown: false }
     }
 
     /// Returns the state for a repository that the forge no longer has. If someone has added it
     /// manually, it stays, under the same restriction as with [`Self::unconfirmed`].
-    pub(super) fn gone(by: &Connection, known: &Connected) -> Self {
+    pub(super) fn gone(by: &Connection, known: &ForgeRepository) -> Self {
         let problem = Problem { reason: String::new(), missing_since: None };
         let Self { now, .. } = Self::unconfirmed(by, known, problem);
-        Self { now: Connected { wanted: false, ..now }, problem: None, is_shown: false }
+        Self { now: ForgeRepository { wanted: false, ..now }, problem: None, is_shown: false }
     }
 }
 
@@ -416,14 +418,14 @@ impl<'a> Scan<'a> {
         }
         // A forge can list any URL, even of repositories on other servers, for which its
         // permissions must not apply.
-        let decides = self.restrictions.leave_to(self.connection, &listed.url);
+        let decides = self.restrictions.is_decided_by(self.connection, &listed.url);
         let public = decides && listed.shown_to == Visibility::Everyone;
         let (topics, description) = (texts::topics(&listed), texts::description(&listed));
         let ListedRepository { id, name, url, fork, archived, pushed, .. } = listed;
         let pushed = settled(pushed, OffsetDateTime::now_utc());
         let (readers, issue_readers) =
             readers.map(|all| (list(&all.code), list(&all.issues))).unzip();
-        let now = Connected {
+        let now = ForgeRepository {
             forge_id: id,
             name,
             url,
@@ -445,7 +447,7 @@ impl<'a> Scan<'a> {
     async fn confirm(
         &self,
         address: &Address,
-        known: Option<&Followed>,
+        known: Option<&TrackedRepository>,
         forge_id: &str,
     ) -> Result<Option<RepositoryStatus>, ForgeError> {
         let mut word = match (self.forge.repository(forge_id).await, known) {
@@ -505,7 +507,7 @@ fn after(wait: Duration) -> OffsetDateTime {
     OffsetDateTime::now_utc() + wait
 }
 
-fn is_elsewhere(address: &Address, now: &Connected) -> bool {
+fn is_elsewhere(address: &Address, now: &ForgeRepository) -> bool {
     let owner = address.owner.as_ref().map(|owner| format!("{}/", owner.to_lowercase()));
     owner.is_some_and(|owner| !now.name.to_lowercase().starts_with(&owner))
 }

@@ -16,7 +16,7 @@ use super::{Begin, Failed, GatherError, Gathering, Message, part_request, remote
 /// Limit of nodes that are asked for the same shards, one after another.
 const MOST_TRIES: usize = 4;
 /// Time limit for fetching a newer shard map.
-const REFRESH: Duration = Duration::from_secs(1);
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which the search checks again whether a node is slow.
 const LOOK_AGAIN: Duration = Duration::from_millis(25);
 
@@ -112,7 +112,7 @@ impl Gathering<'_> {
             let busy = GatherError::Busy { node: assignment.node.clone(), left };
             return MessageStream::failed(Failed::Refused(busy));
         }
-        self.cluster.hedging().asked();
+        self.cluster.hedging().record_call();
         remote::start(self.cluster, self.caller, request, assignment, self.until)
     }
 
@@ -230,7 +230,7 @@ impl Gathering<'_> {
         if let Failed::Refused(error) = &failed
             && let Some(again_after) = error.busy_for()
         {
-            self.cluster.busy().says(&node, again_after);
+            self.cluster.busy().pause(&node, again_after);
         }
         if !self.calls[source].hedges.is_empty() {
             return self.take_over(source, output);
@@ -299,11 +299,11 @@ impl Gathering<'_> {
     fn refresh_map(&self, version: u64) -> bool {
         let router = self.cluster.router();
         let have = router.map().version();
-        let wanted = router.newest_heard_of().max(version);
+        let wanted = router.newest_gossiped_version().max(version);
         if wanted <= have {
             return false;
         }
-        let left = self.until.saturating_duration_since(Instant::now()).min(REFRESH);
+        let left = self.until.saturating_duration_since(Instant::now()).min(REFRESH_TIMEOUT);
         if let Err(error) = self.runtime.block_on(router.refresh(wanted, left)) {
             tracing::debug!(%error, "no newer shard map");
         }

@@ -121,7 +121,7 @@ pub fn search(
 ) -> Result<SearchResponse, GatherError> {
     let started = Instant::now();
     let runtime = Handle::current();
-    runtime.block_on(cluster.be_attentive());
+    runtime.block_on(cluster.refresh_stale_map());
     let plan = Plan::of(cluster, request)?;
     if request.require_complete && !plan.skipped.is_empty() {
         return Err(SearchError::Incomplete(plan.skipped).into());

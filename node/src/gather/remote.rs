@@ -48,7 +48,7 @@ pub fn start(
     let left = until.saturating_duration_since(Instant::now());
     let message = message(caller, &request, assignment, left);
     let has_signed_in = caller.sign_in != SignIn::Local;
-    let patience = cluster.patience();
+    let patience = cluster.peer_timeout();
     let responded = Arc::new(AtomicBool::new(false));
     let timer = LatencyTimer {
         cluster: Arc::clone(cluster),
@@ -104,7 +104,7 @@ impl LatencyTimer {
             && !self.responded.swap(true, Ordering::AcqRel)
         {
             let elapsed = self.since.elapsed();
-            self.cluster.hedging().answered_after(elapsed);
+            self.cluster.hedging().record_latency(elapsed);
             self.cluster.metrics().waited_for(self.node.as_str(), elapsed);
             traces::searched(std::iter::once(("first_results", elapsed)));
         }
@@ -159,7 +159,7 @@ fn message(
 /// Wraps a message for another node, with the headers of the current trace.
 pub fn traced_request<T>(message: T) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
-    for (name, value) in traces::passed_on() {
+    for (name, value) in traces::outgoing_headers() {
         if let (Ok(name), Ok(value)) = (AsciiMetadataKey::from_str(&name), value.parse()) {
             request.metadata_mut().insert(name, value);
         }

@@ -9,7 +9,7 @@ use aeterna_repo::catalog::RepositoryRequest;
 use aeterna_repo::{ManagerError, NewUrl, RepoManager, Repository};
 
 use super::AppState;
-use crate::cluster::{Cluster, id_here};
+use crate::cluster::{Cluster, local_repository_id};
 
 /// Interval at which a node checks for interrupted approvals.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -99,7 +99,7 @@ async fn finish(manager: &RepoManager, cluster: Option<&Cluster>) -> Result<(), 
     let mut outcome = Ok(());
     for request in manager.catalog().unfulfilled_requests(MAX_AT_ONCE).await? {
         // This node serves no shard, so other nodes add the repository.
-        let Some(id) = id_here(cluster) else { break };
+        let Some(id) = local_repository_id(cluster) else { break };
         let tenant = request.tenant.clone();
         let node = Caller { tenant, sign_in: SignIn::Node, ..Caller::local() };
         let may_find = |repository: &Repository| may_be_of(&request, repository);

@@ -31,7 +31,7 @@ pub async fn shown(
     caller: &Caller,
     repositories: Vec<aeterna_repo::Repository>,
 ) -> Result<Vec<Repository>, Problem> {
-    let keepings = state.manager.for_caller(caller).keepings(&repositories).await?;
+    let keepings = state.manager.for_caller(caller).archive_statuses(&repositories).await?;
     let shown = repositories.into_iter().map(|repository| {
         let keeping = keepings.get(&repository.id);
         Repository::kept(repository, keeping)

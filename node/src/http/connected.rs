@@ -2,9 +2,9 @@
 
 use aeterna_access::policy::RepositoryAttributes;
 use aeterna_access::{Action, Caller};
-use aeterna_forge::{Listed, ShownTo};
+use aeterna_forge::{ListedRepository, Visibility};
 use aeterna_repo::ManagerError;
-use aeterna_repo::catalog::{ConnectedCounts, Connection, Restrictions, Standing};
+use aeterna_repo::catalog::{ConnectedCounts, ConnectedStatus, Connection, Restrictions};
 use uuid::Uuid;
 
 use super::AppState;
@@ -21,7 +21,7 @@ pub struct Connected(Source);
 enum Source {
     /// The caller may find all of them.
     Whole(ConnectedCounts),
-    Found(Vec<Standing>),
+    Found(Vec<ConnectedStatus>),
 }
 
 impl Connected {
@@ -35,7 +35,8 @@ impl Connected {
             let counts = catalog.count_connected(connection.id).await;
             return Ok(Self(Source::Whole(counts.map_err(ManagerError::from)?)));
         }
-        let mut all = catalog.standings(connection.id).await.map_err(ManagerError::from)?;
+        let mut all =
+            catalog.connected_statuses(connection.id).await.map_err(ManagerError::from)?;
         let restrictions = catalog.restrictions(&connection.tenant).await;
         let restrictions = restrictions.map_err(ManagerError::from)?;
         all.retain(|one| finds(state, caller, connection, (one, &restrictions)));
@@ -47,8 +48,9 @@ impl Connected {
             Source::Whole(counts) => return counts.clone(),
             Source::Found(all) => all,
         };
-        let count =
-            |is_one: fn(&Standing) -> bool| all.iter().filter(|one| is_one(one)).count() as u64;
+        let count = |is_one: fn(&ConnectedStatus) -> bool| {
+            all.iter().filter(|one| is_one(one)).count() as u64
+        };
         ConnectedCounts {
             wanted: count(|_| true),
             added: count(|one| one.is_added),
@@ -73,7 +75,8 @@ impl Connected {
                 all.map_err(ManagerError::from)?
             }
             Source::Found(all) => {
-                let reason = |one: &Standing| one.failure.clone().or_else(|| one.problem.clone());
+                let reason =
+                    |one: &ConnectedStatus| one.failure.clone().or_else(|| one.problem.clone());
                 let named =
                     all.iter().filter_map(|one| Some((one.forge_name.clone(), reason(one)?)));
                 named.take(MAX_ERRORS as usize).collect()
@@ -88,7 +91,7 @@ fn finds(
     state: &AppState,
     caller: &Caller,
     connection: &Connection,
-    (one, restrictions): (&Standing, &Restrictions),
+    (one, restrictions): (&ConnectedStatus, &Restrictions),
 ) -> bool {
     let attributes = RepositoryAttributes {
         id: one.repository.map_or(Uuid::nil(), |id| id.0),
@@ -115,8 +118,8 @@ fn finds(
 
 /// Returns whether the policies alone would let a caller find one of the forge's private
 /// repositories.
-pub fn finds_private(state: &AppState, caller: &Caller, listed: &[Listed]) -> bool {
-    let mut private = listed.iter().filter(|one| one.shown_to != ShownTo::Everyone);
+pub fn finds_private(state: &AppState, caller: &Caller, listed: &[ListedRepository]) -> bool {
+    let mut private = listed.iter().filter(|one| one.shown_to != Visibility::Everyone);
     private.any(|one| {
         let attributes = RepositoryAttributes {
             id: Uuid::nil(),

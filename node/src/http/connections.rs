@@ -19,7 +19,7 @@ use super::problem::Problem;
 use super::repos::NoParameters;
 use crate::api::connections::{ConnectRequest, Connection, ConnectionList, Webhook};
 use crate::api::problem::ProblemBody;
-use crate::forges::{ConnectError, Connecting, webhook_path};
+use crate::forges::{ConnectError, ConnectOutcome, webhook_path};
 
 async fn shown(
     state: &AppState,
@@ -79,7 +79,8 @@ pub async fn add(
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(body): JsonBody<ConnectRequest>,
 ) -> Result<(StatusCode, Json<Connection>), Problem> {
-    let Connecting { connection, is_new, listed } = state.forges.connect(&caller, &body).await?;
+    let ConnectOutcome { connection, is_new, listed } =
+        state.forges.connect(&caller, &body).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     let counts = Connected::read(&state, &caller, &connection).await?.counts();
     let has_private = counts.private > 0 || finds_private(&state, &caller, &listed);
@@ -146,7 +147,7 @@ pub async fn sync(
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<StatusCode, Problem> {
     let found = find(&state, &caller, &id).await?;
-    let asked = state.forges.look_at(found.id, true).await;
+    let asked = state.forges.request_scan(found.id, true).await;
     asked?;
     Ok(StatusCode::ACCEPTED)
 }

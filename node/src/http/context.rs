@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use super::AppState;
 use super::problem::{self, Problem};
-use crate::telemetry::request::{ACCESS_LOG, Ids, answering};
+use crate::telemetry::request::{ACCESS_LOG, Ids, with_ids};
 use crate::telemetry::traces;
 
 pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -38,7 +38,7 @@ pub async fn with_context(
     let mut trace = trace_id(request.headers());
     let span = tracing::info_span!("request", request_id = %id, trace_id = trace, %method, route, otel.kind = traces::server());
     let named = traces::HEADERS.map(|name| request.headers().get(name)?.to_str().ok());
-    if let Some(continued) = traces::continued(&span, named)
+    if let Some(continued) = traces::continue_trace(&span, named)
         && trace.is_none()
     {
         span.record("trace_id", &continued);
@@ -46,7 +46,7 @@ pub async fn with_context(
     }
 
     let ids = Ids { request: id.clone(), trace: trace.unwrap_or_default() };
-    let answered = answering(ids, next.run(request));
+    let answered = with_ids(ids, next.run(request));
     let response = answered.instrument(span.clone()).await;
     let response = with_id(problem::finish(response, &id), &id);
     let status = response.status().as_u16();

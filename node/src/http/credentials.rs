@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aeterna_access::credential::{
     Credential as Stored, CredentialError, IdentityStore, Kind, NewCredential, Prefix, Replacement,
-    SecretPlace,
+    SecretLocation,
 };
 use aeterna_repo::ManagerError;
 use axum::Json;
@@ -147,19 +147,19 @@ fn github_api(prefix: &Prefix, is_http: bool) -> String {
     format!("{scheme}://{authority}/api/v3")
 }
 
-fn place_of(source: SecretSource) -> Result<SecretPlace, Problem> {
+fn place_of(source: SecretSource) -> Result<SecretLocation, Problem> {
     match source {
         SecretSource { value: Some(secret), vault: None, aws: None, field: None } => {
             match no_secret(secret.expose()) {
                 Some(detail) => Err(Problem::parameter("secret", detail)),
-                None => Ok(SecretPlace::Stored(secret)),
+                None => Ok(SecretLocation::Stored(secret)),
             }
         }
         SecretSource { value: None, vault: Some(path), aws: None, field: Some(field) } => {
-            Ok(SecretPlace::Vault { path, field })
+            Ok(SecretLocation::Vault { path, field })
         }
         SecretSource { value: None, vault: None, aws: Some(name), field } => {
-            Ok(SecretPlace::Aws { name, field })
+            Ok(SecretLocation::Aws { name, field })
         }
         _ => {
             let detail = "`secret` needs exactly one of `value`, `vault` with `field`, and `aws`, which may have `field`";
@@ -266,7 +266,8 @@ pub async fn test(
     let url = match body.url {
         Some(url) => url,
         None => {
-            let found = operations.below_among(prefix, None, 1, may_find(&state, &caller)).await?;
+            let found =
+                operations.list_by_prefix_among(prefix, None, 1, may_find(&state, &caller)).await?;
             let found = found.into_iter().next().map(|repository| repository.url);
             found.ok_or_else(|| {
                 let detail = format!("found no repository of {prefix}; give the URL of one");

@@ -28,7 +28,7 @@ use super::access::Authorized;
 use super::context::REQUEST_ID;
 use super::problem::Problem;
 use crate::api::json;
-use crate::cluster::{Cluster, Place, REFRESH, map_version_of};
+use crate::cluster::{Cluster, Place, REFRESH_TIMEOUT, map_version_of};
 use crate::gather::WITHOUT_ACCESS;
 use crate::telemetry::request::current;
 use crate::telemetry::traces;
@@ -79,7 +79,7 @@ pub async fn add_at_owner(
     if request.extensions().get::<Forwarded>().is_some() {
         return next.run(request).await;
     }
-    let (id, place) = cluster.place_for_new().await;
+    let (id, place) = cluster.location_for_new().await;
     if let Place::Here = place {
         request.extensions_mut().insert(NewId(id));
         return next.run(request).await;
@@ -151,7 +151,7 @@ pub async fn forward(
     };
     let (mut parts, body) = request.into_parts();
     // Continue the trace of this node.
-    for (name, value) in traces::passed_on() {
+    for (name, value) in traces::outgoing_headers() {
         if let (Ok(name), Ok(value)) =
             (HeaderName::from_bytes(name.as_bytes()), HeaderValue::from_str(&value))
         {
@@ -191,7 +191,7 @@ pub async fn forward(
                 }
                 tries += 1;
                 let newer = map_version_of(&status);
-                if let Err(error) = cluster.router().refresh(newer, REFRESH).await {
+                if let Err(error) = cluster.router().refresh(newer, REFRESH_TIMEOUT).await {
                     tracing::debug!(%error, "no newer shard map");
                 }
                 place = cluster.place_of(id);
@@ -371,7 +371,7 @@ pub async fn answer(
     if let Ok(id) = HeaderValue::from_str(&message.request_id) {
         request.headers_mut().insert(REQUEST_ID, id);
     }
-    let caller = state.access.told(&message.caller, &message.request_id)?;
+    let caller = state.access.decode_caller(&message.caller, &message.request_id)?;
     request.extensions_mut().insert(Forwarded(caller));
     if let Some(id) = repository {
         request.extensions_mut().insert(NewId(id));

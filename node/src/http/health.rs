@@ -112,7 +112,7 @@ async fn readiness(state: &AppState) -> Result<Ready, Problem> {
     if state.stop.asked.is_cancelled() {
         return Err(not_ready("the server is stopping".to_owned()));
     }
-    if let Some(why) = state.cluster.as_ref().and_then(|cluster| cluster.lacks_map()) {
+    if let Some(why) = state.cluster.as_ref().and_then(|cluster| cluster.missing_map_reason()) {
         return Err(not_ready(why));
     }
     let health = state.manager.health().await;
@@ -120,7 +120,7 @@ async fn readiness(state: &AppState) -> Result<Ready, Problem> {
         None if !health.catalog => {
             return Err(not_ready("the catalog does not answer; the log says why".to_owned()));
         }
-        Some(cluster) if !cluster.knows_whom_to_ask() => {
+        Some(cluster) if !cluster.has_complete_routing() => {
             return Err(not_ready("the node has not heard of all owners of shards yet".to_owned()));
         }
         _ => {}
@@ -134,7 +134,7 @@ async fn readiness(state: &AppState) -> Result<Ready, Problem> {
         jobs_running: Some(health.running as u64),
         jobs_waiting: Some(health.waiting as u64),
         indexing_paused: health.paused.map(|pause| pause.reason),
-        alone: state.cluster.as_ref().and_then(|cluster| cluster.searches_alone()),
+        alone: state.cluster.as_ref().and_then(|cluster| cluster.isolation_warning()),
     })
 }
 

@@ -194,7 +194,7 @@ async fn handle(
     message: Message,
     delivery: Option<String>,
 ) -> Result<(), ManagerError> {
-    let handled = state.forges.heard(connection, message).await;
+    let handled = state.forges.handle_webhook(connection, message).await;
     if let Err(error) = &handled {
         tracing::warn!(%connection, %error, "a message of a forge is not followed");
     }

@@ -78,7 +78,7 @@ pub async fn serve(
     tokio::select! {
         () = graceful.shutdown() => {}
         () = hurried => {}
-        () = tokio::time::sleep(stop.left_of(limits.shutdown_timeout).max(RESPONSE_GRACE)) => {
+        () = tokio::time::sleep(stop.remaining(limits.shutdown_timeout).max(RESPONSE_GRACE)) => {
             tracing::warn!("requests were still running at the shutdown timeout");
         }
     }

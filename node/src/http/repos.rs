@@ -7,7 +7,7 @@ use aeterna_access::{Action, Caller};
 use aeterna_index::RepositoryId;
 use aeterna_index::query::About;
 use aeterna_repo::catalog::CatalogError;
-use aeterna_repo::catalog::naming::Choices;
+use aeterna_repo::catalog::naming::RepositoryChanges;
 use aeterna_repo::{ListFilter, ManagerError, NewUrl, Stage};
 use axum::Json;
 use axum::extract::{Extension, Path, State};
@@ -164,7 +164,7 @@ pub async fn place(
     if repositories.iter().any(is_behind) && !finds_everything(state, caller) {
         let visible = state.access.visible(caller, About::Code);
         let of_caller = state.manager.for_caller(caller);
-        of_caller.place_among(repositories, |id| visible.contains(id)).await?;
+        of_caller.set_queue_positions(repositories, |id| visible.contains(id)).await?;
     }
     Ok(())
 }
@@ -253,7 +253,7 @@ pub async fn change(
     // permissions.
     let tenant = Resource::Tenant(&by.caller.tenant);
     by.check(&state.access, Action::AddRepository, &tenant, &object_of(&repository)).await?;
-    let to = Choices { name: request.name, branches: request.branches };
+    let to = RepositoryChanges { name: request.name, branches: request.branches };
     let repositories = state.manager.for_caller(&by.caller);
     repositories.choose(repository.id, to, may_find(&state, &by.caller)).await?;
     queued(&state, &by.caller, repository.id).await

@@ -284,7 +284,7 @@ pub async fn approve(
     if request.repository.is_none() {
         let (id, place) = match (new, &state.cluster) {
             (Some(Extension(NewId(id))), _) => (id, Place::Here),
-            (None, Some(cluster)) => cluster.place_for_new().await,
+            (None, Some(cluster)) => cluster.location_for_new().await,
             (None, None) => (RepositoryId(Uuid::now_v7()), Place::Here),
         };
         if let Place::Here = place {

@@ -23,7 +23,7 @@ use crate::http::AppState;
 use crate::http::access::{refused, sign_in};
 use crate::http::in_process::InProcess;
 use crate::http::problem::Problem;
-use crate::telemetry::request::{Ids, answering, current};
+use crate::telemetry::request::{Ids, current, with_ids};
 
 /// Limit on the plain-text errors of the MCP library, in bytes.
 const MAX_ERROR: usize = 4 << 10;
@@ -93,7 +93,7 @@ impl Api for CallerApi {
         let body = call.body();
         let method = if body.is_some() { Method::POST } else { Method::GET };
         let uri = uri(&call);
-        let answered = answering(self.ids.clone(), self.api.ask(method, &uri, body));
+        let answered = with_ids(self.ids.clone(), self.api.ask(method, &uri, body));
         answered.instrument(self.span.clone()).await.map_err(|problem| {
             let query = match &call {
                 Call::Search(parameters) => Some(parameters.q.as_str()),

@@ -67,7 +67,7 @@ impl DatabaseLock {
                 .as_ref()
                 .filter(|(_, looks)| *looks >= MAX_UNCHANGED_READS)
                 .map(|(other, _)| other);
-            let Some(now) = catalog.take_database(&new, silent).await.map_err(failed)? else {
+            let Some(now) = catalog.acquire_database(&new, silent).await.map_err(failed)? else {
                 break;
             };
             let looks = match seen {
@@ -90,7 +90,7 @@ impl DatabaseLock {
 
     pub async fn leave(self) {
         self.counting.abort();
-        let left = timeout(LEAVE_TIMEOUT, self.catalog.leave_database(self.start)).await;
+        let left = timeout(LEAVE_TIMEOUT, self.catalog.release_database(self.start)).await;
         if !matches!(left, Ok(Ok(()))) {
             tracing::warn!(
                 "cannot release the database, which does not answer; the next server has to wait for it"
@@ -105,7 +105,7 @@ async fn count(catalog: Catalog, start: Uuid, stop: Stop) {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        match catalog.keep_database(start).await {
+        match catalog.renew_database(start).await {
             Ok(true) => {}
             Ok(false) => {
                 let reason = "another server has taken the database, as this one did not use it for a while or has a \

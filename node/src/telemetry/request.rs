@@ -24,6 +24,6 @@ pub fn for_request<T>(ids: Ids, work: impl FnOnce() -> T) -> T {
     CURRENT.sync_scope(ids, work)
 }
 
-pub async fn answering<T>(ids: Ids, answer: impl Future<Output = T>) -> T {
+pub async fn with_ids<T>(ids: Ids, answer: impl Future<Output = T>) -> T {
     CURRENT.scope(ids, answer).await
 }

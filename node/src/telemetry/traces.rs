@@ -170,7 +170,7 @@ pub fn server() -> Option<&'static str> {
 
 /// Continues the trace in a request's [`HEADERS`], and returns the trace id; `None` if traces are
 /// off.
-pub fn continued(span: &Span, headers: [Option<&str>; 2]) -> Option<String> {
+pub fn continue_trace(span: &Span, headers: [Option<&str>; 2]) -> Option<String> {
     if !is_on() {
         return None;
     }
@@ -187,7 +187,7 @@ pub fn continued(span: &Span, headers: [Option<&str>; 2]) -> Option<String> {
 }
 
 /// Returns [`HEADERS`] for an outgoing call in the current span; empty if traces are off.
-pub fn passed_on() -> HashMap<String, String> {
+pub fn outgoing_headers() -> HashMap<String, String> {
     let mut headers = HashMap::new();
     if is_on() {
         let context = Span::current().context();
