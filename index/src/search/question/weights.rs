@@ -1,6 +1,6 @@
 //! Weights and parameters of the ranking of questions. They were fitted only to the tuning half of the repositories of
-//! `cargo xtask bench questions`. Those hold little besides source code and are searched one at a time, so the weights
-//! for kinds of files, the repository's name and estimates were set by hand.
+//! `cargo xtask bench questions`. That benchmark has little besides source code, so the weights for kinds of files were
+//! chosen on whole checkouts of the same repositories, and those of estimates by searching all of them at once.
 
 macro_rules! signals {
     ($($(#[doc = $doc:literal])+ $name:ident = $weight:literal;)*) => {
@@ -80,23 +80,23 @@ signals! {
     /// Logarithm of the file's size.
     size = 0.3;
     /// Logarithm of the number of folders in the path.
-    depth = -1.5;
+    depth = -1.0;
     /// The file stands for its folder, like `mod.rs`.
     folder_file = -1.5;
     /// The file is a C header.
     header = -1.0;
     /// The file is a test.
-    test = -3.5;
+    test = -5.5;
     /// The file is an example, a benchmark or a mock.
-    example = -2.0;
+    example = -3.0;
     /// The file is documentation.
-    documentation = -3.0;
+    documentation = -5.5;
     /// The file is neither code nor documentation.
-    data = -3.0;
+    data = -4.5;
     /// The file is vendored.
-    vendored = -2.0;
+    vendored = -4.0;
     /// The file is generated.
-    generated = -2.0;
+    generated = -4.0;
     /// The file is kept for earlier versions.
     legacy = -1.0;
 }
