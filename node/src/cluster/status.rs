@@ -474,7 +474,7 @@ impl Cluster {
     }
 
     fn cold_storage_warning(&self) -> Option<String> {
-        let trouble = self.cold.trouble()?;
+        let trouble = self.cold.ongoing_failure()?;
         let (verb, seconds) = (trouble.action.verb(), trouble.lasts.as_secs());
         Some(format!(
             "cold storage fails {} in {verb}, for {seconds} s: {}",

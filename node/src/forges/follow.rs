@@ -51,7 +51,7 @@ impl Forges {
                 match self.follow_one(pending).await {
                     Err(error) if error.is_final() => {
                         let known = pending.repository.map(|id| (id, pending.is_own));
-                        catalog.followed(pending, known, Some(&error.to_string())).await?;
+                        catalog.mark_applied(pending, known, Some(&error.to_string())).await?;
                     }
                     Err(error) => outcome = Err(error),
                     Ok(()) => {}
@@ -94,7 +94,7 @@ impl Forges {
             }
         };
         self.follow_issues(pending, followed.is_some()).await?;
-        Ok(self.manager.catalog().followed(pending, followed, None).await?)
+        Ok(self.manager.catalog().mark_applied(pending, followed, None).await?)
     }
 
     /// Adds, renames or removes the documents with a repository's issues.

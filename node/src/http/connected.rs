@@ -111,7 +111,7 @@ fn finds(
     let is_shown = match &one.readers {
         Some(_) if connection.has_outdated_readers => false,
         Some(names) => names.contains(&caller.principal.to_lowercase()),
-        None => !restrictions.cover(&one.url, &one.forge_name, &one.forge_id),
+        None => !restrictions.covers_url(&one.url, &one.forge_name, &one.forge_id),
     };
     is_shown && state.access.would_find(caller, attributes)
 }

@@ -300,7 +300,7 @@ async fn check(case: &Case, repositories: &Path) {
     let Server { state, .. } = &server;
     let ids = ids(state);
     let mut visible: Vec<usize> = Vec::new();
-    for record in state.manager.catalog().everything().await.unwrap() {
+    for record in state.manager.catalog().all_records().await.unwrap() {
         let repository = record.repository;
         if state.access.allows(&ann, Action::SearchRepository, &resource_of(&repository)) {
             visible.extend(all.iter().filter(|number| ids[**number] == repository.id));

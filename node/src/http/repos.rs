@@ -255,7 +255,7 @@ pub async fn change(
     by.check(&state.access, Action::AddRepository, &tenant, &object_of(&repository)).await?;
     let to = RepositoryChanges { name: request.name, branches: request.branches };
     let repositories = state.manager.for_caller(&by.caller);
-    repositories.choose(repository.id, to, may_find(&state, &by.caller)).await?;
+    repositories.update_repository(repository.id, to, may_find(&state, &by.caller)).await?;
     queued(&state, &by.caller, repository.id).await
 }
 
