@@ -98,8 +98,8 @@ settings! {
     /// Name of this node; unique in a cluster, and kept across restarts.
     node_name: String = "local".to_owned(), "node_name", "SHARD_ID", None;
 
-    /// Gossip addresses of other nodes: `host:port`, or DNS names that resolve to them, separated by commas.
-    /// Makes the node join a cluster; its own address may be among them.
+    /// Gossip addresses of other nodes: `host:port`, or a name with SRV records such as `_gossip._udp.example.org`,
+    /// separated by commas. Makes the node join a cluster; its own address may be among them.
     cluster_join: JoinList = JoinList::default(), "cluster.join", "AETERNA_CLUSTER_JOIN", None;
     /// gRPC listen address for other nodes; port 0 picks a free port. Default: port 8081 of `cluster.address`,
     /// else of loopback.

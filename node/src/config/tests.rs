@@ -193,3 +193,11 @@ fn numbers_outside_of_their_range_are_refused_with_the_range() {
         }
     }
 }
+
+#[test]
+fn only_a_dns_service_can_be_joined_without_a_port() {
+    let join = |value: &str| load_from(None, &[], &[flag("--set", "cluster.join", value)]);
+    let loaded = join("_gossip._udp.example.org, a:8082").unwrap();
+    assert_eq!(loaded.config.cluster_join.0, ["_gossip._udp.example.org", "a:8082"]);
+    assert!(join("example.org").unwrap_err().to_string().contains("HOST:PORT"));
+}

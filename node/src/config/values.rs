@@ -368,14 +368,18 @@ impl Setting for JoinList {
             .map(str::to_owned)
             .collect();
         let good = |entry: &String| {
-            entry
+            let has_port = entry
                 .rsplit_once(':')
-                .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
+                .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok());
+            // The SRV records of a DNS service have the ports.
+            let is_service = entry.starts_with('_');
+            (has_port || is_service)
                 && !entry.contains(|c: char| c.is_control() || c.is_whitespace())
         };
         if entries.len() > MAX_JOIN || !entries.iter().all(good) {
             return Err(format!(
-                "expected at most {MAX_JOIN} of HOST:PORT, separated by commas, such as indexer.search.svc:8082"
+                "expected at most {MAX_JOIN} of HOST:PORT or _SERVICE._udp.DOMAIN, separated by commas, such as \
+                 indexer.search.svc:8082"
             ));
         }
         Ok(Self(entries))
