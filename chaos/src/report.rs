@@ -59,12 +59,12 @@ fn head(text: &mut String, options: &Options, entries: &[Entry], verdict: &Verdi
     let Verdict { answers, maps, epochs, stepped_back, .. } = verdict;
     let _ = writeln!(
         text,
-        "# A run of chaos\n\n`cargo xtask chaos --seed {seed} --minutes {minutes} --nodes {nodes} --replicas {replicas}{only}`: \
-         {nodes} nodes, {SHARDS} shards, {replicas} a shard, dead after {HEARTBEAT_TIMEOUT} s.\n\n\
-         {faults} faults; {answers} answers of searches compared with the model, {maps} versions of the shard map, \
+        "# Chaos report\n\n`cargo xtask chaos --seed {seed} --minutes {minutes} --nodes {nodes} --replicas {replicas}{only}`: \
+         {nodes} nodes, {SHARDS} shards, each on {replicas} of the nodes, a heartbeat timeout of {HEARTBEAT_TIMEOUT} s.\n\n\
+         {faults} faults; {answers} search responses compared with the model, {maps} versions of the shard map, \
          {epochs} changes of owner.\n\n\
-         **{} violations.** {stepped_back} times a complete answer lacked what an earlier one had found and nobody \
-         had been told was indexed.\n",
+         **{} violations.** {stepped_back} complete responses lacked a result that an earlier one had, before \
+         its indexing was acknowledged.\n",
         verdict.violations.len()
     );
     for violation in verdict.violations.iter().take(SHOWN) {
@@ -78,9 +78,9 @@ fn faults(recoveries: &[Recovery]) -> String {
         kinds.entry(&recovery.fault).or_default().push(recovery);
     }
     let mut text = String::from(
-        "\nSeconds from the fault to the end of the last search that was not complete, through nodes that could be \
-         expected to answer: of a rolling restart, those after it.\n\n\
-         | fault | times | without any such search | p50 | p95 | max | searches | not complete |\n\
+        "\n## Recovery times\n\nSeconds from the start of a fault to the end of the last incomplete or failed search. \
+         Searches through a node that the fault hit count only after the fault has ended.\n\n\
+         | fault | injected | with all searches complete | p50 | p95 | max | searches | incomplete or failed |\n\
          |---|---|---|---|---|---|---|---|\n",
     );
     for (kind, of) in &kinds {
@@ -106,14 +106,14 @@ fn row(text: &mut String, kind: &str, of: &[&Recovery]) {
 
 fn operations(entries: &[Entry]) -> String {
     let mut text = String::from(
-        "Calls through whichever node, those that were down included.\n\n\
+        "## Requests\n\nClients send requests to all nodes, including those that are down.\n\n\
          | call | all | done | incomplete | refused | no answer |\n|---|---|---|---|---|---|\n",
     );
     for (call, counts) in statistics::counts(entries) {
         let Counts { all, done, incomplete, refused, failed } = counts;
         let _ = writeln!(text, "| {call} | {all} | {done} | {incomplete} | {refused} | {failed} |");
     }
-    text.push_str("\n| call | why not | times |\n|---|---|---|\n");
+    text.push_str("\n| call | error | times |\n|---|---|---|\n");
     for ((call, why), times) in statistics::refusals(entries) {
         let _ = writeln!(text, "| {call} | {why} | {times} |");
     }
