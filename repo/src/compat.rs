@@ -10,10 +10,9 @@ use time::OffsetDateTime;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::catalog::naming::{RepositoryChanges, UpdateOutcome};
 use crate::catalog::{
-    ArchiveStatus, Catalog, CatalogError, ConnectedStatus, Connection, ForgeProblem,
-    ForgeRepository, PendingRepository, QuietRepository, Record, Restrictions, SoleServer,
+    ArchiveStatus, Catalog, CatalogError, Connection, ForgeRepository, PendingRepository,
+    QuietRepository, Record,
 };
 use crate::cold_storage::{ColdFailure, ColdStorage};
 use crate::{
@@ -23,16 +22,11 @@ use crate::{
 
 pub mod catalog {
     pub use crate::catalog::{
-        ArchiveStatus as Keeping, ConnectedStatus as Standing, ForgeDescription as Described,
-        ForgeProblem as Problem, ForgeRepository as Connected, IdleRepository as Idle,
-        InsertOutcome as Inserted, NodeReport as NodeFacts, PartLayout as Parts,
-        PendingRepository as Pending, QuietRepository as Quiet, RequestOutcome as Requested,
-        TrackedRepository as Followed, UsageCounts as Used,
+        ArchiveStatus as Keeping, ForgeDescription as Described, ForgeRepository as Connected,
+        IdleRepository as Idle, InsertOutcome as Inserted, NodeReport as NodeFacts,
+        PartLayout as Parts, PendingRepository as Pending, QuietRepository as Quiet,
+        RequestOutcome as Requested, TrackedRepository as Followed, UsageCounts as Used,
     };
-}
-
-pub mod naming {
-    pub use crate::catalog::naming::{RepositoryChanges as Choices, UpdateOutcome as Chosen};
 }
 
 pub mod cold_storage {
@@ -285,91 +279,5 @@ impl Operations<'_> {
         limit: usize,
     ) -> Result<Vec<Repository>, ManagerError> {
         self.list_by_prefix(prefix, state, limit).await
-    }
-}
-
-// The methods from here on are in no release, and can go once `node/` uses the new names.
-
-#[doc(hidden)]
-impl Catalog {
-    pub async fn standings(&self, connection: Uuid) -> Result<Vec<ConnectedStatus>, CatalogError> {
-        self.connected_statuses(connection).await
-    }
-
-    pub async fn keep_problems(
-        &self,
-        connection: Uuid,
-        all: &[(String, Option<ForgeProblem>)],
-    ) -> Result<(), CatalogError> {
-        self.record_problems(connection, all).await
-    }
-
-    pub async fn set_readers_last(&self, id: Uuid, millis: i64) -> Result<(), CatalogError> {
-        self.set_readers_ttl(id, millis).await
-    }
-
-    pub async fn take_database(
-        &self,
-        new: &SoleServer,
-        silent: Option<&SoleServer>,
-    ) -> Result<Option<SoleServer>, CatalogError> {
-        self.acquire_database(new, silent).await
-    }
-
-    pub async fn keep_database(&self, start: Uuid) -> Result<bool, CatalogError> {
-        self.renew_database(start).await
-    }
-
-    pub async fn leave_database(&self, start: Uuid) -> Result<(), CatalogError> {
-        self.release_database(start).await
-    }
-
-    pub async fn choose(
-        &self,
-        id: RepositoryId,
-        to: &RepositoryChanges,
-    ) -> Result<UpdateOutcome, CatalogError> {
-        self.update_repository(id, to).await
-    }
-}
-
-#[doc(hidden)]
-impl Restrictions {
-    pub fn cover(&self, url: &str, name: &str, forge_id: &str) -> bool {
-        self.covers_url(url, name, forge_id)
-    }
-
-    pub fn leave_to(&self, by: &Connection, url: &str) -> bool {
-        self.is_decided_by(by, url)
-    }
-}
-
-#[doc(hidden)]
-impl Operations<'_> {
-    pub async fn choose(
-        &self,
-        id: RepositoryId,
-        to: RepositoryChanges,
-        may_find: impl Fn(&Repository) -> bool,
-    ) -> Result<(), ManagerError> {
-        self.update_repository(id, to, may_find).await
-    }
-
-    pub async fn place_among(
-        &self,
-        repositories: &mut [Repository],
-        may_find: impl Fn(&RepositoryId) -> bool,
-    ) -> Result<(), ManagerError> {
-        self.set_queue_positions(repositories, may_find).await
-    }
-
-    pub async fn below_among(
-        &self,
-        prefix: &Prefix,
-        state: Option<State>,
-        limit: usize,
-        may_find: impl Fn(&Repository) -> bool,
-    ) -> Result<Vec<Repository>, ManagerError> {
-        self.list_by_prefix_among(prefix, state, limit, may_find).await
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 
 use aeterna_forge::Kind;
-use aeterna_repo::catalog::{Connection, Problem, TrackedRepository};
+use aeterna_repo::catalog::{Connection, ForgeProblem, TrackedRepository};
 use time::{Duration, OffsetDateTime};
 
 use super::scan::RepositoryStatus;
@@ -73,11 +73,11 @@ impl<'a> MissingRepositories<'a> {
     }
 }
 
-fn doubt() -> Problem {
+fn doubt() -> ForgeProblem {
     let reason = format!(
         "the forge answers 404 for it and for most other private repositories: does the credential see less than before? \
          It stays for {} days, unless `aeterna repo rm` removes it",
         GRACE_PERIOD.whole_days()
     );
-    Problem { reason, missing_since: Some(now()) }
+    ForgeProblem { reason, missing_since: Some(now()) }
 }

@@ -12,7 +12,7 @@ use aeterna_forge::{
 };
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{
-    Connection, ForgeRepository, Problem, Restrictions, TrackedRepository,
+    Connection, ForgeProblem, ForgeRepository, Restrictions, TrackedRepository,
 };
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -341,7 +341,7 @@ struct Scan<'a> {
 pub(super) struct RepositoryStatus {
     pub(super) now: ForgeRepository,
     /// Why some of the data is missing.
-    pub(super) problem: Option<Problem>,
+    pub(super) problem: Option<ForgeProblem>,
     /// Whether the forge shows the repository to everyone, or to everyone with an account.
     is_shown: bool,
 }
@@ -349,7 +349,11 @@ pub(super) struct RepositoryStatus {
 impl RepositoryStatus {
     /// Returns the state for a repository about which the forge gave no information. It may be
     /// private by now, so nobody may find it if the forge's permissions apply.
-    pub(super) fn unconfirmed(by: &Connection, known: &ForgeRepository, problem: Problem) -> Self {
+    pub(super) fn unconfirmed(
+        by: &Connection,
+        known: &ForgeRepository,
+        problem: ForgeProblem,
+    ) -> Self {
         let readers = by.by_forge.then(|| list(&BTreeSet::new()));
         let now = ForgeRepository { issue_readers: readers.clone(), readers, ..known.clone() };
         Self { now, problem: Some(problem), is_shown: false }
@@ -358,14 +362,14 @@ impl RepositoryStatus {
     /// Returns the state for a repository that the forge no longer has. If someone has added it
     /// manually, it stays, under the same restriction as with [`Self::unconfirmed`].
     pub(super) fn gone(by: &Connection, known: &ForgeRepository) -> Self {
-        let problem = Problem { reason: String::new(), missing_since: None };
+        let problem = ForgeProblem { reason: String::new(), missing_since: None };
         let Self { now, .. } = Self::unconfirmed(by, known, problem);
         Self { now: ForgeRepository { wanted: false, ..now }, problem: None, is_shown: false }
     }
 }
 
-fn problem(error: &ForgeError) -> Problem {
-    Problem { reason: error.to_string(), missing_since: None }
+fn problem(error: &ForgeError) -> ForgeProblem {
+    ForgeProblem { reason: error.to_string(), missing_since: None }
 }
 
 impl<'a> Scan<'a> {

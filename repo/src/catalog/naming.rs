@@ -6,9 +6,6 @@ use uuid::Uuid;
 use super::rows::Record;
 use super::{Catalog, CatalogError, JobKind, count_change, in_transaction, on, request_job};
 
-#[doc(hidden)]
-pub use crate::compat::naming::*;
-
 /// `None` keeps the current value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RepositoryChanges {
