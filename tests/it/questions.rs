@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::harness::{Cluster, Git, Ran, SETTLED, Server, binary, escape, run, wait_until_whole};
 
-/// No file has all of these words.
+/// No exact match was found.
 const QUESTION: &str = "how does the timer wheel track sleep deadlines";
 /// Only `NOTES.md` has all of these words, and not in a row.
 const FEW: &str = "timer wheel lunch";
@@ -146,7 +146,7 @@ fn a_forced_question_has_pages_and_no_matches() {
     let problem = refused.assert_problem(400, "unknown-language");
     let exact = server.search("timer wheel lang:rustt", "").json();
     assert_eq!(problem["position"], exact["position"]);
-    assert_eq!(problem["rewrite"], "timer wheel lang:rust");
+    assert_eq!(problem["rewrite"], "timer wheel lang:Rust");
     assert_eq!(exact.get("related"), None);
 }
 
@@ -277,7 +277,7 @@ fn pages_show_related_results_and_prefer_the_phrase() {
     let forced = server.get(more).text();
     assert!(forced.contains("/file/src/wheel.rs") && forced.contains("/file/NOTES.md"), "{forced}");
     assert!(!forced.contains("class=\"nothing\"") && !forced.contains("More passages"), "{forced}");
-    assert!(page(QUESTION).contains("No file has all of these words"));
+    assert!(page(QUESTION).contains("No exact match was found"));
 
     let phrase = page("return nil, ErrGone");
     assert!(phrase.contains("lease.go?rev=main#L2") && !phrase.contains("#L6"), "{phrase}");

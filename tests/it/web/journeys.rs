@@ -105,6 +105,7 @@ fn pages_have_no_barriers() {
         "/search?q=needle",
         "/search?q=needle+lang:rustt",
         "/search?q=nothing+like+it",
+        "/search?q=needle+cart+lunch",
         "/repositories",
         "/credentials",
         "/r/owner/shop",
