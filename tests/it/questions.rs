@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::harness::{Cluster, Git, Ran, SETTLED, Server, binary, escape, run, wait_until_whole};
 
-/// No exact match was found.
+/// No file has all of these words.
 const QUESTION: &str = "how does the timer wheel track sleep deadlines";
 /// Only `NOTES.md` has all of these words, and not in a row.
 const FEW: &str = "timer wheel lunch";
