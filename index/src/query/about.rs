@@ -77,7 +77,7 @@ impl About {
 
 /// Positions of qualifiers that may not apply to the kind of documents searched.
 #[derive(Default)]
-pub(super) struct Misfits {
+pub(super) struct KindQualifiers {
     /// Qualifiers that apply only to files.
     pub(super) of_files: Vec<Range<usize>>,
     /// Qualifiers that apply only to issues, pull requests and wiki pages.
@@ -123,7 +123,7 @@ impl Interpreter<'_> {
     }
 
     pub(super) fn mentions(&mut self, name: &str, term: &Term) -> Result<Node, QueryError> {
-        self.misfits.of_tickets.push(term.position.clone());
+        self.kind_qualifiers.of_tickets.push(term.position.clone());
         let name = regex_syntax::escape(name.trim_start_matches('@'));
         checked(Pattern {
             matcher: Matcher::Regex(format!(r"@{name}(?:[^\w-]|$)")),
@@ -139,9 +139,9 @@ impl Interpreter<'_> {
         attribute: Attribute,
         term: &Term,
     ) -> Result<Node, QueryError> {
-        self.misfits.of_tickets.push(term.position.clone());
+        self.kind_qualifiers.of_tickets.push(term.position.clone());
         if !matches!(attribute, Attribute::Author | Attribute::Updated) {
-            self.misfits.of_issues.push(term.position.clone());
+            self.kind_qualifiers.of_issues.push(term.position.clone());
         }
         let (case, scope) = (Case::Insensitive, Scope::Path);
         checked(Pattern { matcher, case, scope, position: term.position.clone() })
@@ -149,7 +149,8 @@ impl Interpreter<'_> {
 
     /// Returns an error for the first qualifier that does not apply to the kind of documents searched.
     pub(super) fn check_misfits(&self) -> Result<(), QueryError> {
-        let Misfits { of_files, of_tickets, of_issues, of_repositories } = &self.misfits;
+        let KindQualifiers { of_files, of_tickets, of_issues, of_repositories } =
+            &self.kind_qualifiers;
         let written = |position: &Range<usize>| &self.input[position.clone()];
         let refused = |position: &Range<usize>, message: String, rewrite: String| {
             let error = QueryError::new(ErrorCode::NotSupportedHere, position.clone(), message);

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::about::About;
 use super::dates::{self, DateRange};
 use super::error::{Alert, AlertCode, ErrorCode, QueryError};
-use super::interpret::{Interpreter, Place};
+use super::interpret::{Interpreter, Nesting};
 use super::lex::{Form, Term, is_predicate};
 use super::names::{NameMatch, is_glob};
 use super::qualifiers::Qualifier;
@@ -24,7 +24,7 @@ impl Interpreter<'_> {
         &mut self,
         qualifier: Qualifier,
         term: &Term,
-        place: Place,
+        place: Nesting,
     ) -> Result<Node, QueryError> {
         let text = term.value.text.as_str();
         let filter = match qualifier {
@@ -267,7 +267,7 @@ impl Interpreter<'_> {
     fn inclusion(
         &self,
         term: &Term,
-        place: Place,
+        place: Nesting,
         name: &str,
         meaning_of_true: &str,
     ) -> Result<Inclusion, QueryError> {

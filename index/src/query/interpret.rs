@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::about::{About, Misfits};
+use super::about::{About, KindQualifiers};
 use super::case;
 use super::error::{Alert, AlertCode, ErrorCode, QueryError};
 use super::foreign;
@@ -21,7 +21,7 @@ pub(super) struct Interpreter<'a> {
     /// Whether bare words are regular expressions.
     pub regexp: bool,
     pub about: About,
-    pub misfits: Misfits,
+    pub kind_qualifiers: KindQualifiers,
     pub query_options: QueryOptions,
     pub alerts: Vec<Alert>,
     /// All filters, each with its position in the query.
@@ -31,7 +31,7 @@ pub(super) struct Interpreter<'a> {
 }
 
 #[derive(Clone, Copy, Default)]
-pub(super) struct Place {
+pub(super) struct Nesting {
     pub grouped: bool,
     /// Whether it directly follows a NOT.
     pub negated: bool,
@@ -41,17 +41,17 @@ impl Interpreter<'_> {
     /// Interprets a whole query or the contents of a group.
     pub fn scope(&mut self, raw: &Raw, outer: Case, grouped: bool) -> Result<Node, QueryError> {
         let case = case::of_scope(raw, outer, self)?;
-        let place = Place { grouped, negated: false };
+        let place = Nesting { grouped, negated: false };
         Ok(self.node(raw, case, place)?.unwrap_or(Node::All))
     }
 
     /// Interprets a part of the query. Returns `None` if it only sets options.
-    fn node(&mut self, raw: &Raw, case: Case, place: Place) -> Result<Option<Node>, QueryError> {
+    fn node(&mut self, raw: &Raw, case: Case, place: Nesting) -> Result<Option<Node>, QueryError> {
         match raw {
             Raw::Term(term) => self.term(term, case, place),
             Raw::Group(child) => self.scope(child, case, true).map(Some),
             Raw::Not(child) => {
-                let place = Place { negated: true, ..place };
+                let place = Nesting { negated: true, ..place };
                 let node = self.node(child, case, place)?;
                 let absorbed = matches!(&**child, Raw::Term(term) if takes_negation(term));
                 Ok(node.map(|node| match absorbed {
@@ -71,9 +71,9 @@ impl Interpreter<'_> {
         &mut self,
         parts: &[Raw],
         case: Case,
-        place: Place,
+        place: Nesting,
     ) -> Result<Option<Vec<Node>>, QueryError> {
-        let place = Place { negated: false, ..place };
+        let place = Nesting { negated: false, ..place };
         let mut nodes = Vec::with_capacity(parts.len());
         for part in parts {
             nodes.extend(self.node(part, case, place)?);
@@ -81,14 +81,19 @@ impl Interpreter<'_> {
         Ok((!nodes.is_empty()).then_some(nodes))
     }
 
-    fn term(&mut self, term: &Term, case: Case, place: Place) -> Result<Option<Node>, QueryError> {
+    fn term(
+        &mut self,
+        term: &Term,
+        case: Case,
+        place: Nesting,
+    ) -> Result<Option<Node>, QueryError> {
         if matches!(term.name, Name::Known(qualifier) if qualifier.is_of_files()) {
-            self.misfits.of_files.push(term.position.clone());
+            self.kind_qualifiers.of_files.push(term.position.clone());
         }
         if matches!(term.name, Name::Known(qualifier) if qualifier.is_of_repositories())
             && About::of_value(&term.value.text).is_none()
         {
-            self.misfits.of_repositories.push(term.position.clone());
+            self.kind_qualifiers.of_repositories.push(term.position.clone());
         }
         match &term.name {
             Name::None => self.word(term, case).map(Some),

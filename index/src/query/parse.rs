@@ -1,6 +1,6 @@
 //! Parses text to a [`Query`].
 
-use super::about::{About, Misfits};
+use super::about::{About, KindQualifiers};
 use super::alternatives;
 use super::command_line;
 use super::error::{Alert, AlertCode, ErrorCode, QueryError};
@@ -116,7 +116,7 @@ fn interpret(
         options,
         regexp: pattern_type == PatternType::Regexp,
         about: About::of(tokens),
-        misfits: Misfits::default(),
+        kind_qualifiers: KindQualifiers::default(),
         query_options: QueryOptions::default(),
         alerts: Vec::new(),
         filters: Vec::new(),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::about::About;
 use super::error::{AlertCode, ErrorCode, QueryError};
-use super::interpret::{Interpreter, Place};
+use super::interpret::{Interpreter, Nesting};
 use super::lex::Term;
 use super::qualifiers::Qualifier;
 use super::tree::{Count, ResultType, Select};
@@ -20,7 +20,7 @@ impl Interpreter<'_> {
         &mut self,
         qualifier: Qualifier,
         term: &Term,
-        place: Place,
+        place: Nesting,
     ) -> Result<(), QueryError> {
         // `case:` applies to a scope, and was read when the scope began.
         if qualifier == Qualifier::Case {

@@ -3,7 +3,9 @@
 use std::cmp::Reverse;
 
 use super::matches::Matches;
-use super::verify::{Found, Hit, Interrupted, Verified, Verifier, is_word_end, is_word_start};
+use super::verify::{
+    AtomMatches, Hit, Interrupted, Verified, Verifier, is_word_end, is_word_start,
+};
 
 /// Number of matches between two checks of the limits.
 const MATCHES_PER_CHECK: u64 = 4_096;
@@ -82,17 +84,17 @@ impl Verifier<'_> {
 
     fn merged(
         &mut self,
-        found: &[Option<Found>],
+        found: &[Option<AtomMatches>],
         verified: &Verified,
     ) -> Result<DisjointHits, Interrupted> {
-        let sources: Vec<(usize, &Found)> = found
+        let sources: Vec<(usize, &AtomMatches)> = found
             .iter()
             .enumerate()
             .filter(|(number, _)| self.query.atoms[*number].positive)
             .filter_map(|(number, found)| Some((number, found.as_ref()?)))
             .filter(|(_, found)| found.count > 0)
             .collect();
-        let is_whole = |found: &Found| found.hits.len() as u64 == found.count;
+        let is_whole = |found: &AtomMatches| found.hits.len() as u64 == found.count;
         let mut disjoint = DisjointHits::default();
         if let [(_, found)] = sources[..] {
             disjoint.hits = found.hits[..found.hits.len().min(self.keep_hits)].to_vec();
@@ -114,7 +116,7 @@ impl Verifier<'_> {
     /// Counts the matches of all sources in ascending order, in the text that `load_whole` has loaded.
     fn count_anew(
         &self,
-        sources: &[(usize, &Found)],
+        sources: &[(usize, &AtomMatches)],
         disjoint: &mut DisjointHits,
     ) -> Result<(), Interrupted> {
         let text = self.whole.as_slice();

@@ -2,7 +2,7 @@
 //! together. The weights were tuned only on the first halves of the labelled sets in `benches/relevance/`.
 
 use super::compile::Atom;
-use super::verify::{Found, Hit, Interrupted, Verified, Verifier};
+use super::verify::{AtomMatches, Hit, Interrupted, Verified, Verifier};
 use super::weights::Weights;
 use super::wording::Joined;
 use crate::languages::is_example;
@@ -88,7 +88,7 @@ impl Verifier<'_> {
         Ok(score)
     }
 
-    fn best_hit(&self, number: usize, found: &Found, symbols: &[StoredSymbol]) -> f32 {
+    fn best_hit(&self, number: usize, found: &AtomMatches, symbols: &[StoredSymbol]) -> f32 {
         let weights = &self.query.weights;
         let mut best = 0f32;
         for hit in found.hits.iter().take(WEIGHED_HITS) {
@@ -236,7 +236,7 @@ pub(super) fn word(hit: &Hit, weights: &Weights) -> f32 {
     }
 }
 
-fn best_word(found: &Found, weights: &Weights) -> f32 {
+fn best_word(found: &AtomMatches, weights: &Weights) -> f32 {
     found.hits.iter().take(WEIGHED_HITS).map(|hit| word(hit, weights)).fold(0.0, f32::max)
 }
 

@@ -8,7 +8,7 @@ use crate::bits::Bits;
 use crate::document::RepositoryId;
 use crate::plan::{GramExpr, Plan};
 use crate::segment::View;
-use crate::segment::postings::{ListReader, Place};
+use crate::segment::postings::{ListLocation, ListReader};
 use crate::segment::tables::PATH_BLOCK;
 use crate::shard::Snapshot;
 use crate::shard::snapshot::Loaded;
@@ -46,7 +46,7 @@ pub(super) fn rarest_first<'a>(
     let view = largest.segment.view()?;
     let seen = visible_units(snapshot, largest, &view, visible);
     let lists = largest.segment.content_lists()?;
-    let count = |place: Place| {
+    let count = |place: ListLocation| {
         let Some(seen) = &seen else { return Ok(place.count()) };
         let mut units = Bits::none(view.units.len());
         lists.read(place, &mut units)?;
@@ -168,7 +168,7 @@ impl UnitReader<'_> {
         Ok(left.unwrap_or_else(|| Bits::all(self.units)))
     }
 
-    fn list(&mut self, place: Place) -> Result<Bits, IndexError> {
+    fn list(&mut self, place: ListLocation) -> Result<Bits, IndexError> {
         let mut units = Bits::none(self.units);
         self.bytes += self.lists.read(place, &mut units)? as u64;
         let mut units = self.spread(units);

@@ -36,7 +36,7 @@ pub(crate) struct Hit {
 
 /// Matches of one atom in one document.
 #[derive(Clone, Default)]
-pub(crate) struct Found {
+pub(crate) struct AtomMatches {
     /// The first matches, as many as the verifier keeps.
     pub(crate) hits: Vec<Hit>,
     /// Number of all matches.
@@ -98,7 +98,7 @@ pub(crate) struct Verifier<'a> {
     pub(super) whole: Vec<u8>,
     /// Segment and number of the content in `whole`.
     whole_of: Option<(u32, u32)>,
-    pub(super) found: Vec<Option<Found>>,
+    pub(super) found: Vec<Option<AtomMatches>>,
 }
 
 impl<'a> Verifier<'a> {
@@ -221,18 +221,23 @@ impl<'a> Verifier<'a> {
         let mut found = match &atom.symbol {
             Some(scope) => self.symbols(number, scope, segment, document)?,
             None if atom.in_content => self.content(number, segment, blob)?,
-            None => Found::default(),
+            None => AtomMatches::default(),
         };
         found.matched |= found.count > 0 || candidates.paths[number].contains(document);
         self.found[number] = Some(found);
         Ok(())
     }
 
-    fn content(&mut self, number: usize, segment: u32, blob: u32) -> Result<Found, Interrupted> {
+    fn content(
+        &mut self,
+        number: usize,
+        segment: u32,
+        blob: u32,
+    ) -> Result<AtomMatches, Interrupted> {
         let atom = &self.query.atoms[number];
         let candidates = &self.segments[segment as usize];
         let record = candidates.view.blobs.get(blob);
-        let mut found = Found::default();
+        let mut found = AtomMatches::default();
         if record.omitted != 0 {
             return Ok(found);
         }
@@ -378,8 +383,8 @@ impl<'a> Verifier<'a> {
         scope: &SymbolScope,
         segment: u32,
         document: u32,
-    ) -> Result<Found, Interrupted> {
-        let mut found = Found::default();
+    ) -> Result<AtomMatches, Interrupted> {
+        let mut found = AtomMatches::default();
         let blob = self.segments[segment as usize].view.documents.get(document).blob;
         let Some(symbols) = self.stored_symbols(segment, blob)? else { return Ok(found) };
         let atom = &self.query.atoms[number];
@@ -461,12 +466,12 @@ impl<'a> Verifier<'a> {
         Ok(ranges)
     }
 
-    pub(crate) fn found(&self, number: usize) -> Option<&Found> {
+    pub(crate) fn found(&self, number: usize) -> Option<&AtomMatches> {
         self.found.get(number).and_then(Option::as_ref)
     }
 }
 
-impl Found {
+impl AtomMatches {
     /// Adds a definition. Parsing limits their number per content, so all are kept.
     fn push_symbol(&mut self, hit: Hit) {
         self.lines += u64::from(self.hits.last().is_none_or(|last| last.line != hit.line));
@@ -491,7 +496,7 @@ impl Scan<'_> {
     fn run(
         &self,
         text: &[u8],
-        found: &mut Found,
+        found: &mut AtomMatches,
         keep: usize,
         pace: &Pace,
     ) -> Result<(), Interrupted> {

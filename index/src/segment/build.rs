@@ -34,23 +34,23 @@ pub(crate) struct NewDocument {
     pub(crate) repository: RepositoryId,
     pub(crate) entry: FileEntry,
     /// Facts from an earlier segment, which are then not determined again.
-    pub(crate) known: Option<Known>,
+    pub(crate) known: Option<StoredFacts>,
 }
 
 /// Facts about a document in an existing segment.
 #[derive(Clone, Copy)]
-pub(crate) struct Known {
+pub(crate) struct StoredFacts {
     pub(crate) language: Option<Language>,
     pub(crate) flags: u8,
     pub(crate) attributes: u8,
     pub(crate) omitted: Option<(OmitReason, u32)>,
     pub(crate) encoded: KnownEncoding,
-    pub(crate) place: Place,
+    pub(crate) place: BlobLocation,
 }
 
 /// Location of a blob in the segments that are merged.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Place {
+pub(crate) struct BlobLocation {
     pub(crate) segment: usize,
     pub(crate) blob: u32,
 }
@@ -312,7 +312,7 @@ impl Builder<'_> {
             FileKind::Submodule => return Ok(Err((OmitReason::Submodule, 0))),
             FileKind::File => {}
         }
-        if let Some(Known { omitted: Some((reason, length)), .. }) = document.known {
+        if let Some(StoredFacts { omitted: Some((reason, length)), .. }) = document.known {
             return Ok(Err((reason, u64::from(length))));
         }
         match reader.read(document, self.options.content_limit(), buffer) {
@@ -459,7 +459,7 @@ pub(crate) fn attribute_code(entry: &FileEntry) -> u8 {
     digits.iter().fold(named, |code, digit| code * 3 + digit)
 }
 
-fn describe(document: &NewDocument, text: &[u8]) -> Known {
+fn describe(document: &NewDocument, text: &[u8]) -> StoredFacts {
     if let Some(known) = document.known {
         return known;
     }
@@ -478,12 +478,12 @@ fn describe(document: &NewDocument, text: &[u8]) -> Known {
                 attributes.documentation.unwrap_or_else(|| languages::is_documentation(path)),
                 flag::DOCUMENTATION,
             );
-    Known {
+    StoredFacts {
         language,
         flags,
         attributes: attribute_code(&document.entry),
         omitted: None,
         encoded: KnownEncoding::Decided(None),
-        place: Place::default(),
+        place: BlobLocation::default(),
     }
 }

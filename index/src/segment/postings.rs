@@ -220,7 +220,7 @@ pub(crate) struct ListReader<'a> {
 }
 
 #[derive(Clone, Copy)]
-pub(crate) enum Place {
+pub(crate) enum ListLocation {
     /// The only unit with the gram, which has no list.
     One(u32),
     List {
@@ -229,7 +229,7 @@ pub(crate) enum Place {
     },
 }
 
-impl Place {
+impl ListLocation {
     pub(crate) fn count(&self) -> u32 {
         match self {
             Self::One(_) => 1,
@@ -262,7 +262,7 @@ impl<'a> ListReader<'a> {
         u32::from_le_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
     }
 
-    pub(crate) fn find(&self, gram: u32) -> Result<Option<Place>, IndexError> {
+    pub(crate) fn find(&self, gram: u32) -> Result<Option<ListLocation>, IndexError> {
         let (mut low, mut high) = (0, self.grams.len() / 4);
         while low < high {
             let middle = (low + high) / 2;
@@ -277,23 +277,23 @@ impl<'a> ListReader<'a> {
         }
         let place = Self::number(self.places, low);
         if place & INLINE != 0 {
-            return Ok(Some(Place::One(place & !INLINE)));
+            return Ok(Some(ListLocation::One(place & !INLINE)));
         }
         let at = self.lists.start + place as usize;
         let head = self.file.bytes(at..self.lists.end.min(at + 5))?;
         let mut rest = head;
-        Ok(Some(Place::List { count: read_varint(&mut rest) >> 1, at }))
+        Ok(Some(ListLocation::List { count: read_varint(&mut rest) >> 1, at }))
     }
 
     /// Adds the units of a list to a set, and returns the number of bytes read.
-    pub(crate) fn read(&self, place: Place, into: &mut Bits) -> Result<usize, IndexError> {
+    pub(crate) fn read(&self, place: ListLocation, into: &mut Bits) -> Result<usize, IndexError> {
         let (count, at) = match place {
-            Place::One(unit) => {
+            ListLocation::One(unit) => {
                 self.check(unit)?;
                 into.insert(unit);
                 return Ok(0);
             }
-            Place::List { count, at } => (count, at),
+            ListLocation::List { count, at } => (count, at),
         };
         // Upper limit for the list's length: varints of three bytes for each unit, or a bitmap, and a header.
         let most = (count as usize * 4).max(self.units as usize / 8) + 512;

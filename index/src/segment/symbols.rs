@@ -63,7 +63,7 @@ pub(crate) struct StoredSymbol {
 /// appended, so that memory does not grow with the segment.
 pub(crate) struct SymbolWriter {
     writer: SectionWriter,
-    part: Part,
+    part: NameBatch,
     /// For each file of the name index: the first blob of its part, its name and its length.
     files: Vec<(u32, PathBuf, usize)>,
     starts: Vec<u32>,
@@ -82,7 +82,7 @@ pub(crate) struct BlobSymbols {
     pub(crate) gap: Option<OmitReason>,
 }
 
-struct Part {
+struct NameBatch {
     names: SingleSegmentIndexWriter,
     field: Field,
     first: u32,
@@ -103,7 +103,7 @@ fn schema() -> (Schema, Field) {
     (schema.build(), field)
 }
 
-impl Part {
+impl NameBatch {
     fn new(first: u32) -> Result<Self, IndexError> {
         let (schema, field) = schema();
         let names = Index::builder()
@@ -139,7 +139,7 @@ impl SymbolWriter {
         writer.begin(FILES);
         Ok(Self {
             writer,
-            part: Part::new(0)?,
+            part: NameBatch::new(0)?,
             files: Vec::new(),
             starts: vec![0],
             symbols: Vec::new(),
@@ -154,7 +154,7 @@ impl SymbolWriter {
             self.gaps.push(reason as u8);
         }
         if self.part.names.mem_usage() > PART_MEMORY {
-            let next = Part::new(self.starts.len() as u32 - 1)?;
+            let next = NameBatch::new(self.starts.len() as u32 - 1)?;
             std::mem::replace(&mut self.part, next).write(&mut self.writer, &mut self.files)?;
         }
         let mut document = TantivyDocument::new();

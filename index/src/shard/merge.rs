@@ -15,7 +15,7 @@ use crate::IndexError;
 use crate::document::{FileEntry, OmitReason, PathAttributes};
 use crate::languages::Language;
 use crate::options::ProgressSink;
-use crate::segment::build::{Builder, Built, Known, NewDocument, Place};
+use crate::segment::build::{BlobLocation, Builder, Built, NewDocument, StoredFacts};
 use crate::segment::read_symbols::KnownSymbols;
 use crate::segment::source::Source;
 use crate::segment::symbols::SymbolFile;
@@ -166,13 +166,13 @@ impl<'a> Merge<'a> {
                         kind: omitted.map_or(crate::FileKind::File, omitted_kind),
                         attributes: PathAttributes::default(),
                     },
-                    known: Some(Known {
+                    known: Some(StoredFacts {
                         language: language.copied().flatten(),
                         flags: document.flags,
                         attributes: document.attributes,
                         omitted: omitted.map(|reason| (reason, blob.length)),
                         encoded: view.known_encoding(number),
-                        place: Place { segment: input, blob: document.blob },
+                        place: BlobLocation { segment: input, blob: document.blob },
                     }),
                 });
                 merge.origins.push((input, number));

@@ -7,10 +7,10 @@ use aeterna_index::query::About;
 use aeterna_index::search::about;
 
 use super::CommandError;
-use super::found::Found;
 use super::grep_args::GrepArgs;
 use super::print::{Form, Lines, Printer};
 use super::search_args::SearchArgs;
+use super::spool::SpooledAnswer;
 use super::terminal::{printable, use_colors};
 use crate::api::search::{Count, Relation, ResultType, SearchResult};
 
@@ -69,7 +69,7 @@ impl Listing {
         self.limit.map(|limit| (limit - self.shown).min(PAGE))
     }
 
-    pub fn page(&mut self, found: &mut Found) -> Result<(), CommandError> {
+    pub fn page(&mut self, found: &mut SpooledAnswer) -> Result<(), CommandError> {
         if self.shown == 0 && found.results == 1 {
             self.printer.show_whole_files();
         }

@@ -12,11 +12,11 @@ use serde_json::Value;
 use tempfile::SpooledTempFile;
 
 use super::client::{Client, ClientError};
-use super::found::Found;
 use super::grep_args::GrepArgs;
 use super::listing::{Listing, total};
 use super::print;
 use super::search_args::SearchArgs;
+use super::spool::SpooledAnswer;
 use super::terminal::printable;
 use super::{CommandError, Exit};
 use crate::api::json as api_json;
@@ -113,14 +113,14 @@ impl Search<'_> {
         query: &str,
         page_size: Option<u64>,
         cursor: Option<String>,
-    ) -> Result<Found, CommandError> {
+    ) -> Result<SpooledAnswer, CommandError> {
         let mut body = parameters(self.args, query, page_size, cursor);
         // Save the server a search for related results that would not be printed.
         let wants_related = self.shows_related() || self.args.json && !self.args.exact;
         if !wants_related && engine::intent(query) == Intent::Either {
             body.mode = Some(SearchMode::Exact);
         }
-        Found::read(post(self.client, body).await?)
+        SpooledAnswer::read(post(self.client, body).await?)
     }
 
     /// Prints the answer as it is; with `count:all`, the results of all pages in one.

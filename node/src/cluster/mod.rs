@@ -102,7 +102,7 @@ pub struct Opening {
 pub fn local_repository_id(cluster: Option<&Cluster>) -> Option<RepositoryId> {
     let mut ids = std::iter::repeat_with(|| RepositoryId(Uuid::now_v7())).take(ID_TRIES);
     match cluster {
-        Some(cluster) => ids.find(|id| matches!(cluster.place_of(*id), Place::Here)),
+        Some(cluster) => ids.find(|id| matches!(cluster.location_of(*id), Location::Here)),
         None => ids.next(),
     }
 }
@@ -183,7 +183,7 @@ pub struct Calls {
 
 /// The node that serves a repository.
 #[derive(Debug)]
-pub enum Place {
+pub enum Location {
     Here,
     There {
         node: NodeName,
@@ -348,23 +348,25 @@ impl Cluster {
         Some(Failure { at: time_of(failure.at.into()), message: failure.what })
     }
 
-    pub fn place_of(&self, id: RepositoryId) -> Place {
+    pub fn location_of(&self, id: RepositoryId) -> Location {
         let number = self.manager.index().number_of(id);
         let again = "try again in a moment";
         let owner = match self.router.owner(ShardId(number)) {
             Ok(owner) => owner,
             Err(why) => {
-                return Place::Nowhere(format!("shard {number} of the repository: {why}; {again}"));
+                return Location::Nowhere(format!(
+                    "shard {number} of the repository: {why}; {again}"
+                ));
             }
         };
         let shard = proto::ShardAt { shard: number, epoch: owner.epoch.0 };
         let Target { name: node, address, .. } = owner.target;
         if node != self.name {
-            return Place::There { node, address, shard };
+            return Location::There { node, address, shard };
         }
         match self.manager.holds(number) {
-            Some(epoch) if epoch == owner.epoch.0 => Place::Here,
-            _ => Place::Nowhere(format!(
+            Some(epoch) if epoch == owner.epoch.0 => Location::Here,
+            _ => Location::Nowhere(format!(
                 "shard {number} of the repository is being restored on {node}; {again}"
             )),
         }
@@ -372,7 +374,7 @@ impl Cluster {
 
     /// Returns an id for a new repository whose shard is served. A new cluster serves none in its
     /// first seconds, so this waits up to [`FIRST_SHARD`].
-    pub async fn location_for_new(&self) -> (RepositoryId, Place) {
+    pub async fn location_for_new(&self) -> (RepositoryId, Location) {
         let until = Instant::now() + FIRST_SHARD;
         loop {
             let (id, place, is_served) = self.try_place();
@@ -384,15 +386,15 @@ impl Cluster {
     }
 
     /// Tries ids once, without waiting; also returns whether the shard is served.
-    fn try_place(&self) -> (RepositoryId, Place, bool) {
+    fn try_place(&self) -> (RepositoryId, Location, bool) {
         let mut tries = ID_TRIES;
         loop {
             let id = RepositoryId(Uuid::now_v7());
-            let place = self.place_of(id);
+            let place = self.location_of(id);
             let is_served = match &place {
-                Place::Here => true,
-                Place::There { node, shard, .. } => self.gossips_serving(node, shard.shard),
-                Place::Nowhere(_) => false,
+                Location::Here => true,
+                Location::There { node, shard, .. } => self.gossips_serving(node, shard.shard),
+                Location::Nowhere(_) => false,
             };
             tries -= 1;
             if is_served || tries == 0 {

@@ -9,7 +9,7 @@ use aeterna_repo::{DOCUMENTS, ForgeFacts, ISSUE_BRANCHES, ManagerError, NewUrl, 
 
 use super::{Forges, caller_of};
 use crate::api::connections::ConnectionFilter;
-use crate::cluster::{Place, local_repository_id};
+use crate::cluster::{Location, local_repository_id};
 
 /// Interval at which the catalog is checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -144,7 +144,7 @@ impl Forges {
 
     pub(super) fn is_here(&self, id: RepositoryId) -> bool {
         let is_here =
-            |cluster: &crate::cluster::Cluster| matches!(cluster.place_of(id), Place::Here);
+            |cluster: &crate::cluster::Cluster| matches!(cluster.location_of(id), Location::Here);
         self.cluster.as_deref().is_none_or(is_here)
     }
 

@@ -131,7 +131,7 @@ fn new_credential(body: CredentialRequest) -> Result<NewCredential, Problem> {
             return Err(Problem::parameter("kind", detail));
         }
     };
-    let (secret, expires_at) = (place_of(body.secret)?, ends(body.expires_in_days)?);
+    let (secret, expires_at) = (location_of(body.secret)?, ends(body.expires_in_days)?);
     Ok(NewCredential { prefix, kind, secret, allow_http: body.allow_http, expires_at })
 }
 
@@ -147,7 +147,7 @@ fn github_api(prefix: &Prefix, is_http: bool) -> String {
     format!("{scheme}://{authority}/api/v3")
 }
 
-fn place_of(source: SecretSource) -> Result<SecretLocation, Problem> {
+fn location_of(source: SecretSource) -> Result<SecretLocation, Problem> {
     match source {
         SecretSource { value: Some(secret), vault: None, aws: None, field: None } => {
             match no_secret(secret.expose()) {
@@ -216,7 +216,7 @@ pub async fn rotate(
     JsonBody(body): JsonBody<RotateRequest>,
 ) -> Result<Json<CredentialChanged>, Problem> {
     let replacement = Replacement {
-        secret: body.secret.map(place_of).transpose()?,
+        secret: body.secret.map(location_of).transpose()?,
         known_hosts: body.known_hosts,
         expires_at: ends(body.expires_in_days)?,
     };

@@ -28,7 +28,7 @@ use super::access::Authorized;
 use super::context::REQUEST_ID;
 use super::problem::Problem;
 use crate::api::json;
-use crate::cluster::{Cluster, Place, REFRESH_TIMEOUT, map_version_of};
+use crate::cluster::{Cluster, Location, REFRESH_TIMEOUT, map_version_of};
 use crate::gather::WITHOUT_ACCESS;
 use crate::telemetry::request::current;
 use crate::telemetry::traces;
@@ -80,7 +80,7 @@ pub async fn add_at_owner(
         return next.run(request).await;
     }
     let (id, place) = cluster.location_for_new().await;
-    if let Place::Here = place {
+    if let Location::Here = place {
         request.extensions_mut().insert(NewId(id));
         return next.run(request).await;
     }
@@ -114,8 +114,8 @@ pub async fn to_owner(
         let what = what.chars().take(200).collect();
         return Problem::from(ManagerError::NotFound { what }).into_response();
     }
-    match cluster.place_of(repository.id) {
-        Place::Here => next.run(request).await,
+    match cluster.location_of(repository.id) {
+        Location::Here => next.run(request).await,
         place => match forward(&state, &by.caller, (repository.id, place), request, None).await {
             Err((problem, request)) if is_answered_by_the_catalog(&request) => {
                 tracing::debug!(detail = problem.detail(), "answered from the catalog");
@@ -138,7 +138,7 @@ fn is_answered_by_the_catalog(request: &Request) -> bool {
 pub async fn forward(
     state: &AppState,
     caller: &Caller,
-    (id, place): (RepositoryId, Place),
+    (id, place): (RepositoryId, Location),
     request: Request,
     new: Option<RepositoryId>,
 ) -> Result<Response, (Problem, Request)> {
@@ -167,7 +167,7 @@ pub async fn forward(
     let by = Bytes::from(json(caller));
     let started = Instant::now();
     let (mut place, mut tries) = (place, 0);
-    while let Place::There { node, address, shard } = place {
+    while let Location::There { node, address, shard } = place {
         let message = proto::ForwardRequest {
             request_id: current().request,
             shard: Some(shard),
@@ -194,7 +194,7 @@ pub async fn forward(
                 if let Err(error) = cluster.router().refresh(newer, REFRESH_TIMEOUT).await {
                     tracing::debug!(%error, "no newer shard map");
                 }
-                place = cluster.place_of(id);
+                place = cluster.location_of(id);
             }
             Err(status) => {
                 cluster.metrics().forward_failed();
@@ -204,8 +204,8 @@ pub async fn forward(
         }
     }
     let problem = match place {
-        Place::Nowhere(reason) => Problem::shard_unavailable(reason),
-        Place::Here | Place::There { .. } => Problem::shard_unavailable(
+        Location::Nowhere(reason) => Problem::shard_unavailable(reason),
+        Location::Here | Location::There { .. } => Problem::shard_unavailable(
             "the repository's shard is changing hands; try again in a moment".to_owned(),
         ),
     };

@@ -14,7 +14,7 @@ use super::AppState;
 use super::forward::{MAX_FORWARDED, forward};
 use super::problem::Problem;
 use crate::api::repos::NotIndexedList;
-use crate::cluster::Place;
+use crate::cluster::Location;
 
 /// Removes all parts of a repository but the first, which must be removed last.
 ///
@@ -77,8 +77,8 @@ async fn ask(
     what: &str,
 ) -> Result<Option<Response>, Problem> {
     let Some(cluster) = &state.cluster else { return Ok(None) };
-    let place = match cluster.place_of(id) {
-        Place::Here => return Ok(None),
+    let place = match cluster.location_of(id) {
+        Location::Here => return Ok(None),
         place => place,
     };
     let request = Request::builder().method(method).uri(format!("/api/v1/repos/{id}{what}"));

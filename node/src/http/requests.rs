@@ -27,7 +27,7 @@ use super::problem::{ForwardingErrors, Problem};
 use super::repos::{NoParameters, limit_of, may_find, place};
 use crate::api::problem::ProblemBody;
 use crate::api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
-use crate::cluster::Place;
+use crate::cluster::Location;
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -283,11 +283,11 @@ pub async fn approve(
     let mut request = decide(&state, &by, &id, Decision::Approve, body).await?;
     if request.repository.is_none() {
         let (id, place) = match (new, &state.cluster) {
-            (Some(Extension(NewId(id))), _) => (id, Place::Here),
+            (Some(Extension(NewId(id))), _) => (id, Location::Here),
             (None, Some(cluster)) => cluster.location_for_new().await,
-            (None, None) => (RepositoryId(Uuid::now_v7()), Place::Here),
+            (None, None) => (RepositoryId(Uuid::now_v7()), Location::Here),
         };
-        if let Place::Here = place {
+        if let Location::Here = place {
             state.metrics.usage(&by.caller.tenant, "repoAdd");
             let may_find = may_find(&state, &by.caller);
             match approvals::add(&state.manager, &by.caller, &request, id, may_find).await {

@@ -15,7 +15,7 @@ use crate::api::search::SearchAnswer;
 
 /// An answer whose results are still to be read.
 #[derive(Debug)]
-pub struct Found {
+pub struct SpooledAnswer {
     body: SpooledTempFile,
     /// All of it but the results.
     pub rest: SearchAnswer,
@@ -23,7 +23,7 @@ pub struct Found {
     pub results: u64,
 }
 
-impl Found {
+impl SpooledAnswer {
     /// Reads what stands beside the results.
     pub fn read(mut body: SpooledTempFile) -> Result<Self, CommandError> {
         let mut results = 0;
@@ -155,7 +155,7 @@ mod tests {
         });
         let mut body = tempfile::spooled_tempfile(10);
         body.write_all(answer.to_string().as_bytes()).unwrap();
-        let mut found = Found::read(body).unwrap();
+        let mut found = SpooledAnswer::read(body).unwrap();
         assert_eq!((found.results, found.rest.next_cursor.as_deref()), (3, Some("x")));
         let mut all = Vec::new();
         found
