@@ -54,6 +54,17 @@ fn numbered(lines: usize) -> String {
 }
 
 #[test]
+fn lines_above_a_match_can_be_asked_for_alone() {
+    let shop = Shop::with(&[("a.txt", "one\ntwo\nneedle\nfour\nfive\n")]);
+    let rows = |arguments: Value| {
+        shop.call("search", &arguments).lines().skip(1).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(rows(json!({"query": "needle", "before": 2})), "1-one 2-two 3:needle");
+    assert_eq!(rows(json!({"query": "needle", "context": 1})), "2-two 3:needle 4-four");
+    assert_eq!(rows(json!({"query": "needle", "context": 1, "before": 0})), "3:needle 4-four");
+}
+
+#[test]
 fn lines_with_the_whole_phrase_hide_those_with_its_words() {
     let shop = Shop::with(&[
         ("a.txt", "return 1\n\treturn nil, ErrGone\nErrGone\n"),

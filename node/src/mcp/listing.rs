@@ -9,7 +9,7 @@ use super::definitions::{self, Names};
 use super::query::known_prefix;
 use super::references::Uses;
 use super::results::{Content, Results, Section};
-use super::rows::{self, one_line};
+use super::rows::{self, Context, one_line};
 use super::shorten::{best_first, shorten};
 use super::source::Sources;
 use crate::api::search::{Count, Relation, SearchResult};
@@ -29,7 +29,7 @@ const FILES_WITH_SCOPES: usize = 3;
 #[derive(Debug)]
 pub enum View {
     /// Matching lines.
-    Matches,
+    Matches(Context),
     /// Lines that use a name.
     Uses(Uses),
     /// The first line of each definition of some names.
@@ -52,7 +52,7 @@ impl View {
         match self {
             // All lines of a passage are shown, with or without words of the question.
             _ if section == Section::Related => Some(rows::matches(result, u64::MAX)),
-            Self::Matches => Some(rows::matches(result, context)),
+            Self::Matches(context) => Some(rows::matches(result, *context)),
             Self::Uses(uses) => uses.group(result, context),
             Self::Signatures(names) => names.signatures(result, context),
             Self::Definitions(names) => {
@@ -83,7 +83,7 @@ impl View {
     fn names_scopes(&self, section: Section, position: usize) -> bool {
         match self {
             _ if section == Section::Generated => false,
-            Self::Matches => position < FILES_WITH_SCOPES,
+            Self::Matches(_) => position < FILES_WITH_SCOPES,
             Self::Uses(_) => true,
             Self::Signatures(_) | Self::Definitions(_) | Self::Paths => false,
         }

@@ -13,8 +13,21 @@ pub fn one_line(text: &str) -> String {
     text.replace('\n', "\\n").replace('\r', "\\r")
 }
 
+/// Numbers of lines that are shown above and below each match.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Context {
+    pub before: u64,
+    pub after: u64,
+}
+
+impl From<u64> for Context {
+    fn from(lines: u64) -> Self {
+        Self { before: lines, after: lines }
+    }
+}
+
 /// Returns the matching lines as `LINE:text`, and the lines around them as `LINE-text`.
-pub fn matches(result: &SearchResult, context: u64) -> Group<Vec<Row>> {
+pub fn matches(result: &SearchResult, context: impl Into<Context>) -> Group<Vec<Row>> {
     selected(result, context, |_, _| true).unwrap_or_else(|| {
         let rows = result.symbol.iter().map(|symbol| {
             let line = symbol.range.start.line;
@@ -27,15 +40,16 @@ pub fn matches(result: &SearchResult, context: u64) -> Group<Vec<Row>> {
 /// Like [`matches()`], for the matches that `keep` selects. Returns `None` if the file certainly has none.
 pub fn selected(
     result: &SearchResult,
-    context: u64,
+    context: impl Into<Context>,
     keep: impl Fn(&Chunk, &Range) -> bool,
 ) -> Option<Group<Vec<Row>>> {
+    let context: Context = context.into();
     let mut rows = Vec::new();
     for chunk in &result.chunks {
         let chunk = chunk.readable();
         let ranges: Vec<Range> =
             chunk.ranges.iter().filter(|range| keep(&chunk, range)).copied().collect();
-        rows.extend(lines(&chunk, &ranges, u32::try_from(context).unwrap_or(u32::MAX)));
+        rows.extend(lines(&chunk, &ranges, context));
     }
     if result.ranges_cut {
         let count = result.match_count;
@@ -96,11 +110,13 @@ fn describe(ForgePage { title, state, url, .. }: &ForgePage) -> String {
 }
 
 /// Returns the lines of a chunk that are near these ranges, without their common indentation.
-fn lines(chunk: &Chunk, ranges: &[Range], context: u32) -> Vec<Row> {
+fn lines(chunk: &Chunk, ranges: &[Range], context: Context) -> Vec<Row> {
+    let [before, after] =
+        [context.before, context.after].map(|lines| u32::try_from(lines).unwrap_or(u32::MAX));
     let is_near = |line: u32| {
         ranges.iter().any(|range| {
             let last = range.end.line.saturating_sub(u32::from(!is_in(range.end.line, range)));
-            range.start.line.saturating_sub(context) <= line && line <= last.saturating_add(context)
+            range.start.line.saturating_sub(before) <= line && line <= last.saturating_add(after)
         })
     };
     let count = chunk.content.lines().count();

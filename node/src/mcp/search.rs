@@ -9,6 +9,7 @@ use super::cursor::Cursor;
 use super::listing::{View, describe, write};
 use super::query::refuse_count;
 use super::results::{Content, Page, Results, best_answers, sample};
+use super::rows::Context;
 use crate::api::search::{Count, Relation, SearchResult};
 
 /// Words that match fewer files than this are also read as a question.
@@ -21,12 +22,12 @@ const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who
 /// Searches with the agent's query.
 pub async fn search(
     api: &impl Api,
-    (query, context): (&str, u64),
+    (query, context): (&str, Context),
     mut answer: Answer,
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
     refuse_count(query)?;
-    let content = Content::Lines(context);
+    let content = Content::Lines(context.before.max(context.after));
     let results = match as_question(api, query, content).await? {
         Some(page) => {
             note_alerts(api, &page, &mut answer).await?;
@@ -34,7 +35,7 @@ pub async fn search(
         }
         None => matches(api, query, content, &mut answer).await?,
     };
-    write(api, results, &View::Matches, answer, from).await
+    write(api, results, &View::Matches(context), answer, from).await
 }
 
 /// Returns the first page for a query that is a question. Files that have all words of "how does it expire" are mostly

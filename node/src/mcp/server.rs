@@ -18,6 +18,7 @@ use super::definitions::definitions;
 use super::files;
 use super::listing::View;
 use super::references::references;
+use super::rows::Context;
 use super::search::{list, search};
 use super::tools::{Arguments, TOOLS, Task, ToolSpec};
 
@@ -59,7 +60,10 @@ impl<A: Api> Tools<A> {
         let text = |name| arguments.text(name).unwrap_or_default();
         let lookup = (text("name"), arguments.text("filter"), arguments.context());
         match tool.task {
-            Task::Search => search(api, (text("query"), arguments.context()), answer, from).await,
+            Task::Search => {
+                let context = Context { before: arguments.before(), after: arguments.context() };
+                search(api, (text("query"), context), answer, from).await
+            }
             Task::Read => {
                 let location = files::location(text("file"), arguments.text("revision"));
                 files::file(api, location, arguments.text("lines"), answer, from).await
@@ -80,7 +84,8 @@ impl<A: Api> Tools<A> {
             if arguments.text("revision").is_some() {
                 return Err(Failure("`revision` needs a `path`".to_owned()));
             }
-            return list(&self.api, "type:repo", View::Matches, answer, from).await;
+            return list(&self.api, "type:repo", View::Matches(Context::default()), answer, from)
+                .await;
         };
         let location = files::location(path, arguments.text("revision"));
         match files::glob(&location) {

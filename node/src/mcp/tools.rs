@@ -61,6 +61,11 @@ const CONTEXT: Argument = Argument {
     description: "Lines around each match",
     kind: Kind::Number(0, 100),
 };
+const BEFORE: Argument = Argument {
+    name: "before",
+    description: "Lines above each match, if not `context`",
+    kind: Kind::Number(0, 100),
+};
 const TOKENS: Argument = Argument {
     name: "tokens",
     description: "Size limit of the answer, default 4000",
@@ -86,7 +91,7 @@ pub const TOOLS: [ToolSpec; 5] = [
                 `patterntype:question` lists more, `patterntype:exact` none. Unmarked results are exact. A query without results \
                 is corrected and run, with a note. An answer of any tool is complete unless it has a cursor or a note \
                 `incomplete`. Example: `\"retry after\" lang:rust -path:tests`",
-        arguments: &[required("query", "What to search for"), CONTEXT, TOKENS, CURSOR],
+        arguments: &[required("query", "What to search for"), CONTEXT, BEFORE, TOKENS, CURSOR],
     },
     ToolSpec {
         task: Task::Read,
@@ -225,7 +230,10 @@ impl Arguments {
         self.number(CONTEXT.name).unwrap_or(0)
     }
 
-    /// Size of the answer.
+    pub fn before(&self) -> u64 {
+        self.number(BEFORE.name).unwrap_or_else(|| self.context())
+    }
+
     pub fn tokens(&self) -> u64 {
         self.number(TOKENS.name).unwrap_or(DEFAULT_TOKENS)
     }
@@ -243,7 +251,7 @@ mod tests {
     fn all_definitions_together_are_small() {
         let tools: Vec<Tool> = TOOLS.iter().map(ToolSpec::tool).collect();
         let text = serde_json::to_string(&tools).unwrap();
-        // English text has description four bytes per token; three leave a margin.
+        // English text has about four bytes per token; three leave a margin.
         assert!(text.len().div_ceil(3) < MAX_DEFINITIONS, "{} bytes: {text}", text.len());
         assert!(text.contains(&DEFAULT_TOKENS.to_string()));
     }
@@ -265,7 +273,7 @@ mod tests {
         for (bad, named) in [
             (json!({}), "`query` is missing"),
             (json!({"query": " "}), "`query` is missing"),
-            (json!({"query": "x", "limit": 3}), "it has query, context, tokens, cursor"),
+            (json!({"query": "x", "limit": 3}), "it has query, context, before, tokens, cursor"),
             (json!({"query": ["x"]}), "`query` must be"),
             (json!({"query": "x", "tokens": 1}), "from 400 to 20000"),
             (json!({"query": "x", "tokens": 1.5}), "from 400 to 20000"),
