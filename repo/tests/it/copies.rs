@@ -46,12 +46,16 @@ async fn found(manager: &RepoManager, query: &str, wanted: &[String]) {
 async fn followed(shared: &SharedStorage, manager: &RepoManager) {
     let deadline = Instant::now() + TIMEOUT;
     for shard in 0..manager.index().count() {
-        let newest = shared.cold.newest(shard).await.unwrap().unwrap().position;
         let position = || {
             let states = manager.shard_states();
             states.into_iter().find(|held| held.shard == shard)?.following?.position
         };
-        while position() != Some(newest) {
+        loop {
+            // The owner may upload again meanwhile, for example symbols.
+            let newest = shared.cold.newest(shard).await.unwrap().unwrap().position;
+            if position() == Some(newest) {
+                break;
+            }
             assert!(Instant::now() < deadline, "{:?} is not {newest}", position());
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
