@@ -13,8 +13,8 @@ macro_rules! signals {
         impl Signals {
             /// Returns the weighted sum.
             pub(super) fn score(&self) -> f32 {
-                const WEIGHTS: Signals = Signals { $($name: $weight,)* };
-                0.0 $(+ WEIGHTS.$name * self.$name)*
+                let weights = Signals { $($name: $weight,)* };
+                0.0 $(+ weights.$name * self.$name)*
             }
         }
     };
