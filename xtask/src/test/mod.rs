@@ -1,6 +1,6 @@
 //! `cargo xtask test`: installs and starts everything that the tests need, and runs them.
 //!
-//! Tests of servers mostly wait. Work that only computes, such as the simulation, runs beside them at the lowest
+//! Tests of servers often wait. Work that only computes, such as the simulation, runs beside them at the lowest
 //! priority, so it uses the idle processors and does not delay them.
 
 mod services;
@@ -23,7 +23,6 @@ const BINARY: &str = "AETERNA_BIN";
 const XTASK: &str = "aeterna-xtask";
 /// The test program that simulates known mistakes.
 const MISTAKES: &str = "mistakes";
-const TESTS_PER_PROCESSOR: usize = 2;
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
@@ -144,7 +143,6 @@ fn at_lowest_priority(program: impl AsRef<OsStr>) -> Command {
 fn run_test_programs(built: &Artifacts, services: Services, tally: &mut Tally) -> Result<()> {
     let section = children::section("tests");
     let binary = built.program(AETERNA)?;
-    let threads = std::thread::available_parallelism().map_or(1, usize::from) * TESTS_PER_PROCESSOR;
     for TestProgram { package, name, path } in &built.tests {
         if name == MISTAKES {
             continue;
@@ -152,9 +150,6 @@ fn run_test_programs(built: &Artifacts, services: Services, tally: &mut Tally) -
         println!("{}: {name}", package.display());
         let mut command = Command::new(path);
         command.current_dir(package).env("CARGO_MANIFEST_DIR", package).env(BINARY, &binary);
-        if std::env::var_os("RUST_TEST_THREADS").is_none() {
-            command.env("RUST_TEST_THREADS", threads.to_string());
-        }
         services.set_variables(&mut command);
         tally.run(&mut command)?;
     }
