@@ -183,7 +183,8 @@ pub fn metric(server: &Server, name: &str) -> u64 {
 pub fn wait_until(holds: impl Fn() -> bool) {
     let until = Instant::now() + Duration::from_secs(60);
     while !holds() {
-        assert!(Instant::now() < until, "it did not come to be");
+        assert!(Instant::now() < until, "the condition did not hold within a minute");
+        std::thread::sleep(Duration::from_millis(5));
     }
 }
 
