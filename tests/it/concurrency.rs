@@ -247,6 +247,7 @@ fn clients_that_read_slowly_keep_no_search_waiting_and_hold_little_together() {
     let settings = [
         "search.concurrent_searches=1",
         "search.queue_seconds=60",
+        "search.timeout_seconds=60",
         "search.held_bytes=16777216",
         "http.write_timeout_seconds=3600",
     ];

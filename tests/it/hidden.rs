@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};
+use crate::concurrency::wait_until;
 use crate::credentials::{FIRST, PLAIN, SECRETS};
 use crate::forges::{Forge, soon, succeeded};
 use crate::harness::{Git, GitHost, Reply, Request, escape, wait_until_whole};
@@ -420,6 +421,8 @@ fn adding_tells_only_that_a_name_or_url_is_taken() {
             world.send("GET", "/api/v1/repos/secret%2Fplans/events", "", ADMINISTRATOR).text(),
         )
     };
+    // An event is recorded after the state that it reports.
+    wait_until(|| ["symbols-ready", "history-ready"].iter().all(|kind| shown().1.contains(kind)));
     let before = shown();
     let (taken, other) = (world.secret.url(), world.visible[0].url());
     let add =
