@@ -69,9 +69,14 @@ fn run_all(root: &Path, options: &Options, tally: &mut Tally) -> Result<()> {
     let commands = background_commands(root, &built, options)?;
     std::thread::scope(|scope| {
         let background = scope.spawn(|| tally::capture_each(commands));
+        if !options.no_chaos {
+            let section = children::section("packages");
+            tally.note(package::try_debug_build(&built.program(AETERNA)?))?;
+            section.done();
+        }
         run_test_programs(&built, services, tally)?;
         if !options.no_chaos {
-            run_as_root(&built, tally)?;
+            run_chaos(&built, tally)?;
         }
         for run in background.join().map_err(|_| anyhow!("the background tests panicked"))? {
             tally.report(&run?)?;
@@ -158,15 +163,12 @@ fn run_test_programs(built: &Artifacts, services: Services, tally: &mut Tally) -
     Ok(())
 }
 
-fn run_as_root(built: &Artifacts, tally: &mut Tally) -> Result<()> {
+fn run_chaos(built: &Artifacts, tally: &mut Tally) -> Result<()> {
     let (xtask, aeterna) = (built.program(XTASK)?, built.program(AETERNA)?);
     let section = children::section("chaos");
     for mut command in chaos::short_runs(&xtask, &aeterna, &built.program(chaos::PROGRAM)?) {
         tally.run(&mut command)?;
     }
-    section.done();
-    let section = children::section("packages");
-    tally.note(package::try_debug_build(&aeterna))?;
     section.done();
     Ok(())
 }
