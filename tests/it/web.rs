@@ -57,7 +57,7 @@ fn results_are_marked_counted_and_linked() {
         &[
             "value=\"needle\"",
             "3 files in ",
-            "/r/owner/shop/-/file/src/cart.rs?rev=main#L2\"",
+            "/r/owner/shop/-/file/src/cart.rs?rev=main&#38;q=needle#L2\"",
             "<mark class=\"def\">needle</mark>",
             // Counts are links that narrow the query.
             "href=\"/search?q=needle%20lang%3APython\"",

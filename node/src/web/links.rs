@@ -10,6 +10,18 @@ pub fn search(query: &str) -> String {
     format!("/search?q={}", value(query))
 }
 
+/// Maximum length of an escaped query in a link to a file. Each line of a result repeats it.
+const MAX_CARRIED_QUERY: usize = 300;
+
+/// Adds a query to the URL of a file's page, which then marks its matches.
+pub fn with_query(page: &str, query: &str) -> String {
+    let query = value(query.trim());
+    if query.is_empty() || query.len() > MAX_CARRIED_QUERY {
+        return page.to_owned();
+    }
+    format!("{page}{}q={query}", if page.contains('?') { '&' } else { '?' })
+}
+
 /// Links to the sign-in, which then returns to `page`.
 pub fn sign_in(page: &str) -> String {
     match page {

@@ -75,7 +75,7 @@ fn group(query: &str, results: Vec<SearchResult>, is_passage: bool) -> Vec<Group
     for result in results {
         let is_same = |group: &&mut Group| group.repository == result.repository;
         let hit = (result.kind != ResultType::Repository)
-            .then(|| hit(&result, narrowed.as_ref(), most, is_passage));
+            .then(|| hit(&result, query, narrowed.as_ref(), most, is_passage));
         if let Some(group) = groups.last_mut().filter(is_same) {
             group.files.extend(hit);
             continue;
@@ -92,7 +92,13 @@ fn group(query: &str, results: Vec<SearchResult>, is_passage: bool) -> Vec<Group
 }
 
 /// Prepares a file with at most `most` lines. `narrowed` is the query if the page has other files.
-fn hit(result: &SearchResult, narrowed: Option<&Narrowed>, most: usize, is_passage: bool) -> Hit {
+fn hit(
+    result: &SearchResult,
+    query: &str,
+    narrowed: Option<&Narrowed>,
+    most: usize,
+    is_passage: bool,
+) -> Hit {
     let path = bytes_of(&result.path, result.path_base64.as_deref());
     let revision = result.branches.first().map_or("", String::as_str);
     let marks: Vec<Mark> = result
@@ -102,7 +108,10 @@ fn hit(result: &SearchResult, narrowed: Option<&Narrowed>, most: usize, is_passa
         .collect();
     let (page, name) = match &result.page {
         Some(page) => (links::forge(&page.url), marked(page.title.as_bytes(), &[])),
-        None => (links::path("file", &result.repository, &path, revision), marked(&path, &marks)),
+        None => {
+            let file = links::path("file", &result.repository, &path, revision);
+            (links::with_query(&file, query), marked(&path, &marks))
+        }
     };
     let language = result.language.as_deref().unwrap_or_default();
     let lines = |chunk: &Chunk, most| lines(chunk, &page, language, most);
@@ -290,7 +299,7 @@ mod tests {
         );
         assert_eq!((groups.len(), groups[0].files.len()), (1, 2));
         let hit = &groups[0].files[0];
-        assert_eq!(hit.link, "/r/o/r/-/file/a/%3Cb%3E.rs?rev=main#L7");
+        assert_eq!(hit.link, "/r/o/r/-/file/a/%3Cb%3E.rs?rev=main&q=main#L7");
         assert_eq!(hit.path.0, "a/<mark>&lt;b&gt;</mark>.rs");
         assert_eq!(hit.about, ["Rust", "2 matches", "main"]);
         let lines = &hit.chunks[0];
