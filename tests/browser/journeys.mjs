@@ -96,8 +96,8 @@ const journeys = {
   async file(page) {
     await page.goto(`${url}${values[0]}#L2-L3`);
     await page.waitForFunction(() => document.querySelectorAll('.numbers a.on').length === 2);
-    await page.dblclick('.text .f >> nth=0');
-    await page.click('#names a:has-text("Definitions")');
+    await page.click('.text .f >> nth=0');
+    await page.click('#panel a:has-text("All definitions")');
     await page.waitForSelector('.hit mark.def');
   },
 

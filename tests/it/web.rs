@@ -2,6 +2,7 @@
 
 mod base_path;
 mod journeys;
+mod reader;
 mod sign_in;
 
 use crate::harness::{Cluster, Git, Reply, Request, Server, ServerOptions, escape};
