@@ -3,6 +3,7 @@
 mod base_path;
 mod journeys;
 mod reader;
+mod results;
 mod sign_in;
 
 use crate::harness::{Cluster, Git, Reply, Request, Server, ServerOptions, escape};

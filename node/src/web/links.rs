@@ -22,6 +22,11 @@ pub fn with_query(page: &str, query: &str) -> String {
     format!("{page}{}q={query}", if page.contains('?') { '&' } else { '?' })
 }
 
+/// Links to all results of a query as CSV.
+pub fn export(query: &str) -> String {
+    format!("/search.csv?q={}", value(query))
+}
+
 /// Links to the sign-in, which then returns to `page`.
 pub fn sign_in(page: &str) -> String {
     match page {

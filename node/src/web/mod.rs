@@ -11,8 +11,11 @@ mod branches;
 mod cluster;
 mod code;
 mod cookies;
+mod counts;
 mod credentials;
 mod errors;
+mod excerpt;
+mod export;
 mod facets;
 mod files;
 mod filters;
@@ -35,9 +38,12 @@ mod requests;
 mod results;
 mod scope;
 mod search;
+mod searches;
 mod sign_in;
 mod signature;
+mod snippets;
 mod suggest;
+mod switches;
 mod text;
 mod tokens;
 mod tree;
@@ -76,6 +82,8 @@ fn pages(api: Router<Arc<AppState>>, state: Arc<AppState>) -> Router<Arc<AppStat
     let for_visitors = Router::new()
         .route("/", get(search::home))
         .route("/search", get(search::search))
+        .route("/search.csv", get(export::csv))
+        .route("/excerpt/{*file}", get(excerpt::lines))
         .route("/suggest", get(suggest::suggest))
         .route("/help", get(search::help))
         .route("/help/{*page}", get(help::page))

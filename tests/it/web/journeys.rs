@@ -62,6 +62,14 @@ fn results_appear_while_typing_and_stay_on_the_way_back() {
 }
 
 #[test]
+fn queries_are_typed_and_results_are_narrowed_in_a_browser() {
+    let (git, server) = (many_files(), Server::start());
+    server.add_whole(&git.url());
+    travel("typing", &server, &[]);
+    travel("results", &server, &[]);
+}
+
+#[test]
 fn results_appear_while_typing_below_a_path() {
     let public = ServerOptions::set(&["http.public_url=https://example.com/code"]);
     let (git, server) = (many_files(), Server::start_with(&public));
@@ -106,6 +114,8 @@ fn pages_have_no_barriers() {
         "/search?q=needle+lang:rustt",
         "/search?q=nothing+like+it",
         "/search?q=needle+cart+lunch",
+        "/search?q=is+the+needle+first+in+a+line",
+        "/search?q=needle+lang:rust+case:yes+select:repo",
         "/repositories",
         "/credentials",
         "/r/owner/shop",

@@ -32,14 +32,14 @@ impl Guarded {
         self.cli(ADMINISTRATOR, &["token", "create", "t", "--principal", name, "--role", role])
     }
 
-    fn send(&self, method: &str, target: &str, cookie: &str, form: &str) -> Reply {
+    pub fn send(&self, method: &str, target: &str, cookie: &str, form: &str) -> Reply {
         let request = Request::new(method, target).header("Accept", PAGES).header("Cookie", cookie);
         let kind = "application/x-www-form-urlencoded";
         request.body(kind, form.as_bytes()).send(self.server.address)
     }
 
     /// Signs in with a token and returns the session's cookie.
-    fn sign_in(&self, token: &str) -> String {
+    pub fn sign_in(&self, token: &str) -> String {
         let form = format!("token={token}&to={}", escape("/search?q=needle"));
         let reply = self.send("POST", "/sign-in", "", &form);
         assert_eq!((reply.status, reply.header("location")), (303, Some("/search?q=needle")));
