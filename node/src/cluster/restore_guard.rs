@@ -31,7 +31,10 @@ pub async fn wait_for_restore(
         }
         cold_answers = answered;
         let waits_for = match lacks {
-            Ok(None) => return Ok(()),
+            Ok(None) => {
+                starting.stop_waiting();
+                return Ok(());
+            }
             Ok(Some(cluster)) => format!(
                 "the data of cluster {cluster} in cold storage, which is empty: restore its backup; without one, run \
                  `aeterna cluster recover` on one node"

@@ -2,11 +2,11 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use crate::harness::{Cluster, Git, free_address, run};
 
 const TEXT: &str = "haystack";
+const CLAIM: &str = "cluster.json";
 
 /// Order of steps after cold storage was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,10 +19,19 @@ enum Order {
     NeverRestored,
 }
 
+/// Copies objects as a bucket receives them: each appears whole, and the cluster's claim last.
 fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
-    let copied = Command::new("cp").arg("-an").arg(from.join(".")).arg(to).status().unwrap();
-    assert!(copied.success());
+    let mut entries: Vec<_> = fs::read_dir(from).unwrap().map(Result::unwrap).collect();
+    entries.sort_by_key(|entry| entry.file_name() == CLAIM);
+    for entry in entries {
+        let target = to.join(entry.file_name());
+        if entry.file_type().unwrap().is_dir() {
+            copy(&entry.path(), &target);
+        } else if !target.exists() {
+            fs::hard_link(entry.path(), target).unwrap();
+        }
+    }
 }
 
 fn recovers(order: Order) {
@@ -33,11 +42,7 @@ fn recovers(order: Order) {
     cluster.settled(0, 1);
     let git = Git::with_files("repository", &[("a.txt", TEXT.as_bytes())]);
     cluster.add_whole(0, &git.url());
-    let is_there = || {
-        let mut mirrors = fs::read_dir(cold.join("mirrors")).into_iter().flatten().flatten();
-        mirrors.any(|mirror| mirror.path().join("manifests").exists())
-    };
-    cluster.wait_until("a mirror in cold storage", is_there);
+    cluster.at_rest(1);
     cluster.kill(0);
     copy(&cold, &backup);
     fs::remove_dir_all(backup.join("shards")).unwrap();
@@ -52,10 +57,11 @@ fn recovers(order: Order) {
         let ready = crate::harness::Request::new("GET", "/readyz").try_send(cluster.nodes[0].http);
         ready.is_ok_and(|reply| reply.text().contains("restore its backup"))
     });
-    assert!(!cold.join("cluster.json").exists(), "{order:?}: the node has claimed cold storage");
+    assert!(!cold.join(CLAIM).exists(), "{order:?}: the node has claimed cold storage");
     if order == Order::RestoredMeanwhile {
         copy(&backup, &cold);
-        cluster.wait_until("past its start", || cluster.log(0).contains("finished waiting"));
+        let is_past = || cluster.log(0).contains("finished waiting for the data of cluster");
+        cluster.wait_until("past its start", is_past);
     }
     cluster.kill(0);
     if order == Order::StartedFirst {
