@@ -43,10 +43,10 @@ fn signs(mistake: Mistake) -> &'static [&'static str] {
 fn known_seeds(mistake: Mistake) -> &'static [u64] {
     match mistake {
         Mistake::NoEpochCheck => &[35],
-        Mistake::VoteNotSynced => &[65],
+        Mistake::VoteNotSynced => &[233],
         Mistake::BootstrapFromGossip => &[15],
         Mistake::LateUpload => &[28],
-        Mistake::VotesTakenAlong => &[],
+        Mistake::VotesTakenAlong => &[52],
         Mistake::Shards(OfShards::PromotedAsItIs) => &[17],
         Mistake::Shards(OfShards::ServedBeforeWhole) => &[137],
         Mistake::Shards(OfShards::OldDiskTrusted) => &[3],
