@@ -319,3 +319,43 @@ fn a_question_gets_passages_that_are_marked_as_not_exact() {
     assert_eq!(shop.search("patterntype:exact timer wheel zebra"), "Nothing found.");
     assert_eq!(shop.search("where is the wheel"), "owner/shop:notes.txt\n4:where is the wheel");
 }
+
+#[test]
+fn a_call_takes_the_next_step_too() {
+    let errors = "package lease\n\nvar ErrGone = errors.New(\"lease is gone\")\n";
+    let user = "package lease\n\nfunc Renew() error {\n\treturn ErrGone\n}\n";
+    let test = "package lease\n\nfunc TestRenew() {\n\tcheck(ErrGone)\n}\n";
+    let busy = format!("fn hot() {{}}\nfn main() {{\n{}}}\n", "    hot();\n".repeat(500));
+    let shop = Shop::with(&[
+        ("lessor.go", LEASE),
+        ("errors.go", errors),
+        ("renew.go", user),
+        ("renew_test.go", test),
+        ("busy.rs", &*busy),
+    ]);
+    let then = |query: &str, next: &str| {
+        shop.call("search", &json!({"query": format!("{query} repo:owner/shop"), "then": next}))
+    };
+    assert_eq!(
+        then("\"lease is gone\" -path:_test.go", "references"),
+        "errors.go\n3:var ErrGone = errors.New(\"lease is gone\")\n\
+         Uses:\nrenew.go\nin Renew 3-5\n4:return ErrGone"
+    );
+    assert_eq!(
+        then("/return ErrGone/", "definitions"),
+        "renew.go\n3:func Renew() error {\n4:\treturn ErrGone\n5:}"
+    );
+    assert_eq!(
+        then("/^package/ path:errors.go", "references"),
+        "errors.go\n1:package lease\nNote: no uses: no match is within a definition"
+    );
+    let both =
+        shop.call("definitions", &json!({"name": "ErrGone, TestRenew", "then": "references"}));
+    let uses = both.split_once("Uses of ErrGone:\n").unwrap().1;
+    assert!(uses.contains("4:return ErrGone") && uses.contains("4:check(ErrGone)"), "{both}");
+    assert!(uses.ends_with("Uses of TestRenew:\nnone"), "{both}");
+    let full =
+        shop.call("definitions", &json!({"name": "hot", "then": "references", "tokens": 400}));
+    assert!(full.ends_with("incomplete: call `references` for the uses of hot"), "{full}");
+    assert!(full.len() <= 1_200 && !full.contains("cursor"), "{full}");
+}

@@ -108,6 +108,16 @@ impl Answer {
         None
     }
 
+    /// Starts another part of the answer. Returns whether its heading fits.
+    pub fn heading(&mut self, title: String) -> bool {
+        self.add(Group { title, rows: Vec::<Row>::new() }, 0).is_none()
+    }
+
+    /// Returns the size of the text so far, in bytes.
+    pub fn size(&self) -> usize {
+        self.text.len()
+    }
+
     fn has_room(&self, bytes: usize) -> bool {
         let notes = self.notes.iter().map(|note| note.len() + NOTE).sum::<usize>().min(NOTES);
         self.text.is_empty() || self.text.len() + notes + bytes <= self.limit

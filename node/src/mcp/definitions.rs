@@ -1,6 +1,7 @@
 //! The tool `definitions`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use aeterna_index::query::regex::escaped;
 use aeterna_index::symbols::SymbolKind;
@@ -9,7 +10,7 @@ use super::answer::{Answer, Group, Row};
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
-use super::listing::{View, write};
+use super::listing::{Listing, View, write};
 use super::query::{filtered, split_name, symbol};
 use super::results::{Content, Page, Results};
 use super::rows::{self, indentation, one_line, pieces};
@@ -60,8 +61,8 @@ impl Names {
             rows::selected(result, context, |_, range| by_line.contains_key(&range.start.line))?;
         for row in &mut group.rows {
             let symbol = row.line.and_then(|line| by_line.get(&line));
-            row.scope =
-                symbol.and_then(|symbol| container_heading(symbol, &result.path, &row.text));
+            let container = symbol.and_then(|symbol| symbol.container.as_deref());
+            row.scope = container_heading(container, &result.path, &row.text);
         }
         Some(group)
     }
@@ -74,10 +75,10 @@ fn is_named(symbol: &Symbol, name: &str) -> bool {
 }
 
 /// Returns `in Type`, unless the definition's line or its file names the type.
-fn container_heading(symbol: &Symbol, path: &str, line: &str) -> Option<String> {
-    let container = symbol.container.as_ref().filter(|container| !line.contains(*container))?;
+fn container_heading(container: Option<&str>, path: &str, line: &str) -> Option<String> {
+    let container = container.filter(|container| !line.contains(*container))?;
     let stem = path.rsplit('/').next().and_then(|name| name.split('.').next());
-    (stem != Some(container.as_str())).then(|| format!("in {}", one_line(container)))
+    (stem != Some(container)).then(|| format!("in {}", one_line(container)))
 }
 
 /// Finds the definitions of names that are separated by commas. If there are none, it tries the names without their
@@ -87,7 +88,7 @@ pub async fn definitions(
     (text, filter, context): (&str, Option<&str>, u64),
     mut answer: Answer,
     from: Option<Cursor>,
-) -> Result<String, Failure> {
+) -> Result<Listing, Failure> {
     let typed = split_list(text)?;
     let content = Content::Lines(context);
     let bare: Vec<String> = typed.iter().map(|name| split_name(name).1).collect();
@@ -127,14 +128,14 @@ async fn show(
     view: &View,
     mut answer: Answer,
     from: Option<Cursor>,
-) -> Result<String, Failure> {
+) -> Result<Listing, Failure> {
     note_alerts(api, &page, &mut answer).await?;
     let results = Results::new(api, page, &mut answer).await?;
     write(api, results, view, answer, from).await
 }
 
 /// Splits at commas, except those between type arguments as in `Map<K, V>::get`.
-fn split_list(text: &str) -> Result<Vec<String>, Failure> {
+pub fn split_list(text: &str) -> Result<Vec<String>, Failure> {
     let mut depth = 0usize;
     let parts = text.split(|c| {
         match c {
@@ -166,55 +167,94 @@ fn any_of(terms: impl Iterator<Item = String>) -> String {
     format!("({})", terms.collect::<Vec<_>>().join(" OR "))
 }
 
-/// Returns the lines of definitions, without blank lines and common indentation.
+/// Returns the lines of the definitions that a search has matched by name.
 pub fn bodies<'a>(
     source: &Source,
     path: &str,
     symbols: impl Iterator<Item = &'a Symbol>,
     context: u64,
 ) -> Vec<Row> {
-    let lines: Vec<&str> = source.text.lines().collect();
-    let text = |line: u32| lines.get((line as usize).checked_sub(1)?).copied();
     let context = u32::try_from(context).unwrap_or_default();
-    let mut shown = BTreeSet::new();
-    let mut rows = Vec::new();
+    let mut printer = Printer::new(source);
     for symbol in symbols {
-        let (mut numbers, omission) = line_numbers(source, symbol, context);
-        numbers.retain(|line| shown.insert(*line));
-        let numbered = numbers.into_iter().filter_map(|line| Some((line, text(line)?)));
+        let line = symbol.range.start.line;
+        let index = source.definitions.iter().position(|one| {
+            one.line == line && one.name == symbol.name && one.kind != SymbolKind::Impl
+        });
+        let (numbers, remark) = match index {
+            Some(index) => line_numbers(source, index, context),
+            None => (around(line, line, context).collect(), None),
+        };
+        let text = printer.line(line).unwrap_or_default();
+        printer.add(numbers, remark, container_heading(symbol.container.as_deref(), path, text));
+    }
+    printer.rows
+}
+
+/// Returns these lines, each with the whole definition around it.
+pub fn enclosing(source: &Source, path: &str, lines: impl Iterator<Item = u32>) -> Vec<Row> {
+    let mut printer = Printer::new(source);
+    for line in lines {
+        let Some(index) = source.owner(line) else {
+            printer.add(BTreeSet::from([line]), None, None);
+            continue;
+        };
+        let (mut numbers, remark) = line_numbers(source, index, 0);
+        numbers.insert(line);
+        let definition = &source.definitions[index];
+        let container = source.container(definition).map(|one| one.name.as_str());
+        let text = printer.line(definition.line).unwrap_or_default();
+        printer.add(numbers, remark, container_heading(container, path, text));
+    }
+    printer.rows
+}
+
+/// Prints each line of a file at most once, without blank lines and the indentation of its definition.
+struct Printer<'a> {
+    lines: Vec<&'a str>,
+    shown: BTreeSet<u32>,
+    rows: Vec<Row>,
+}
+
+impl<'a> Printer<'a> {
+    fn new(source: &'a Source) -> Self {
+        Self { lines: source.text.lines().collect(), shown: BTreeSet::new(), rows: Vec::new() }
+    }
+
+    fn line(&self, number: u32) -> Option<&'a str> {
+        self.lines.get((number as usize).checked_sub(1)?).copied()
+    }
+
+    fn add(&mut self, mut numbers: BTreeSet<u32>, remark: Option<String>, scope: Option<String>) {
+        numbers.retain(|line| self.shown.insert(*line));
+        let remark = remark.filter(|_| numbers.len() > 1);
+        let numbered = numbers.into_iter().filter_map(|line| Some((line, self.line(line)?)));
         let numbered: Vec<_> = numbered.filter(|(_, text)| !text.trim().is_empty()).collect();
         let indent = indentation(numbered.iter().map(|(_, text)| *text));
-        let scope =
-            container_heading(symbol, path, text(symbol.range.start.line).unwrap_or_default());
         let body = numbered
             .into_iter()
             .flat_map(|(line, text)| pieces(line as usize, text.get(indent..).unwrap_or(text)));
-        let body = body.chain(omission.map(Row::plain));
-        rows.extend(body.map(|row| Row { scope: scope.clone(), ..row }));
+        let body = body.chain(remark.map(Row::plain));
+        self.rows.extend(body.map(|row| Row { scope: scope.clone(), ..row }));
     }
-    rows
+}
+
+fn around(first: u32, last: u32, context: u32) -> RangeInclusive<u32> {
+    first.saturating_sub(context)..=last.saturating_add(context)
 }
 
 /// Returns the lines to show of a definition, and a remark if they are only a part of it.
-fn line_numbers(source: &Source, symbol: &Symbol, context: u32) -> (BTreeSet<u32>, Option<String>) {
-    let line = symbol.range.start.line;
-    let around =
-        |first: u32, last: u32| first.saturating_sub(context)..=last.saturating_add(context);
-    let mut definitions = source.definitions.iter().enumerate();
-    let Some((index, definition)) = definitions.find(|(_, one)| {
-        one.line == line && one.name == symbol.name && one.kind != SymbolKind::Impl
-    }) else {
-        return (around(line, line).collect(), None);
-    };
+fn line_numbers(source: &Source, index: usize, context: u32) -> (BTreeSet<u32>, Option<String>) {
+    let definition = &source.definitions[index];
     let (first, last) = (*definition.extent.start(), *definition.extent.end());
     let members = source.definitions.iter().filter(|one| one.container == Some(index));
     let members: Vec<u32> = members.map(|member| member.line).collect();
     let is_long = last.saturating_sub(first) >= MAX_TYPE_LINES;
     if definition.kind.is_callable() || members.is_empty() || !is_long {
-        return (around(first, last).collect(), None);
+        return (around(first, last, context).collect(), None);
     }
     let remark = format!("(members only: read lines {first}-{last} for all of it)");
-    (around(line, line).chain(members).collect(), Some(remark))
+    (around(definition.line, definition.line, context).chain(members).collect(), Some(remark))
 }
 
 #[cfg(test)]

@@ -24,14 +24,22 @@ const GENERATED_MATCHES: usize = 2;
 const FEW_LINES: u64 = 100;
 /// The best results of `search`, whose lines get the names of their functions.
 const FILES_WITH_SCOPES: usize = 3;
+/// With more results than this, an agent lists or chooses files, and no functions are named.
+const MAX_FILES_FOR_SCOPES: usize = 10;
 
 /// What is shown of each result.
 #[derive(Debug)]
 pub enum View {
     /// Matching lines.
     Matches(Context),
+    /// Matching lines. The definitions that they belong to are collected.
+    MatchesAndOwners(Context),
+    /// The whole definition around each matching line.
+    Enclosing(Context),
     /// Lines that use a name.
     Uses(Uses),
+    /// Lines that use a name, after other results. A cursor cannot lead to them, so no file is shortened.
+    AddedUses(Uses),
     /// The first line of each definition of some names.
     Signatures(Names),
     /// Each definition of some names, whole.
@@ -52,8 +60,20 @@ impl View {
         match self {
             // All lines of a passage are shown, with or without words of the question.
             _ if section == Section::Related => Some(rows::matches(result, u64::MAX)),
-            Self::Matches(context) => Some(rows::matches(result, *context)),
-            Self::Uses(uses) => uses.group(result, context),
+            Self::Matches(context) | Self::MatchesAndOwners(context) => {
+                Some(rows::matches(result, *context))
+            }
+            Self::Enclosing(context) => {
+                let matches = rows::matches(result, *context);
+                let Some(source) = sources.read(api, result, answer).await else {
+                    return Some(matches);
+                };
+                let lines = matches.rows.iter().filter_map(|row| row.line);
+                let mut rows = definitions::enclosing(&source, &result.path, lines);
+                rows.extend(matches.rows.into_iter().filter(|row| row.line.is_none()));
+                Some(Group { title: matches.title, rows })
+            }
+            Self::Uses(uses) | Self::AddedUses(uses) => uses.group(result, context),
             Self::Signatures(names) => names.signatures(result, context),
             Self::Definitions(names) => {
                 let signatures = names.signatures(result, context)?;
@@ -71,7 +91,7 @@ impl View {
     /// Returns the number of matching lines that are shown of a file. `files` is the number of results, if known.
     fn cap(&self, section: Section, files: Option<usize>) -> Option<usize> {
         match (self, section, files) {
-            (Self::Definitions(_) | Self::Paths, ..)
+            (Self::Definitions(_) | Self::Enclosing(_) | Self::AddedUses(_) | Self::Paths, ..)
             | (_, Section::Related, _)
             | (_, _, Some(1)) => None,
             (_, Section::Generated, _) => Some(GENERATED_MATCHES),
@@ -80,24 +100,48 @@ impl View {
         }
     }
 
-    fn names_scopes(&self, section: Section, position: usize) -> bool {
+    fn names_scopes(&self, section: Section, position: usize, files: Option<usize>) -> bool {
         match self {
             _ if section == Section::Generated => false,
-            Self::Matches(_) => position < FILES_WITH_SCOPES,
-            Self::Uses(_) => true,
-            Self::Signatures(_) | Self::Definitions(_) | Self::Paths => false,
+            Self::Matches(_) => {
+                position < FILES_WITH_SCOPES
+                    && files.is_some_and(|files| files <= MAX_FILES_FOR_SCOPES)
+            }
+            Self::Uses(_) | Self::AddedUses(_) | Self::MatchesAndOwners(_) => true,
+            Self::Signatures(_) | Self::Definitions(_) | Self::Enclosing(_) | Self::Paths => false,
         }
     }
 }
 
-/// Writes the results after a cursor, and returns the text of the answer.
+/// An answer with the results that fit into it.
+#[derive(Debug)]
+pub struct Listing {
+    pub answer: Answer,
+    /// The query that was run, which may be a corrected one.
+    pub query: String,
+    /// How much was shown, and the cursor for the rest, if the answer is full.
+    pub rest: Option<(String, Cursor)>,
+    /// The definitions that the matching lines belong to, for [`View::MatchesAndOwners`].
+    pub owners: Vec<String>,
+}
+
+impl Listing {
+    pub fn text(self) -> String {
+        match self.rest {
+            Some((shown, cursor)) => self.answer.cut(&shown, cursor),
+            None => self.answer.whole(),
+        }
+    }
+}
+
+/// Writes the results after a cursor.
 pub async fn write(
     api: &impl Api,
     mut results: Results,
     view: &View,
     mut answer: Answer,
     from: Option<Cursor>,
-) -> Result<String, Failure> {
+) -> Result<Listing, Failure> {
     let from = from.unwrap_or_default();
     let context = match results.content {
         Content::Lines(context) => context,
@@ -107,7 +151,7 @@ pub async fn write(
     let mut is_checked = from == Cursor::default();
     let mut sources = Sources::default();
     let mut versions = Versions::default();
-    let mut count = 0;
+    let (mut count, mut owners, mut rest) = (0, Vec::new(), None);
     let prefix = known_prefix(&results.query).filter(|_| !matches!(view, View::Paths));
     while let Some((result, section)) = results.next(api, &mut answer).await? {
         let (position, before) = (count, digest);
@@ -146,13 +190,18 @@ pub async fn write(
                 shorten(&mut rows, cap, context, |rows| cursor(rows, true));
             }
         }
-        if view.names_scopes(section, position)
+        if view.names_scopes(section, position, results.few)
             && rows.iter().any(|row| row.line.is_some())
             && let Some(source) = sources.read(api, &result, &mut answer).await
         {
             let shown: HashSet<u32> = rows.iter().filter_map(|row| row.line).collect();
             for row in &mut rows {
                 row.scope = row.line.and_then(|line| source.scope(line, &shown));
+            }
+            if matches!(view, View::MatchesAndOwners(_)) && section == Section::Main {
+                let matches = result.chunks.iter().flat_map(|chunk| &chunk.ranges);
+                let found = matches.filter_map(|range| source.owner(range.start.line));
+                owners.extend(found.map(|index| source.definitions[index].name.clone()));
             }
         }
         if let Some(path) = prefix.as_ref().and_then(|prefix| title.strip_prefix(prefix)) {
@@ -171,13 +220,18 @@ pub async fn write(
                 true => "The file has more matches".to_owned(),
                 false => format!("{position} of {} results so far", describe(results.total)),
             };
-            return Ok(answer.cut(&shown, cursor(rows, from.is_for_one_file)));
+            rest = Some((shown, cursor(rows, from.is_for_one_file)));
+            break;
         }
         if from.is_for_one_file {
             break;
         }
     }
-    if is_checked { Ok(answer.whole()) } else { Err(outdated()) }
+    if is_checked {
+        Ok(Listing { answer, query: results.query, rest, owners })
+    } else {
+        Err(outdated())
+    }
 }
 
 /// Returns `7` or `at least 7`.

@@ -13,6 +13,7 @@ mod correct;
 mod cursor;
 mod definitions;
 mod files;
+mod follow_up;
 mod gaps;
 pub mod http;
 mod listing;

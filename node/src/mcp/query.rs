@@ -57,6 +57,21 @@ pub fn repository_qualifiers(query: &str) -> String {
     selecting.filter_map(|one| query.get(one.position)).collect::<Vec<_>>().join(" ")
 }
 
+/// Returns the qualifiers of a query that select or exclude repositories, revisions, languages and paths.
+pub fn file_qualifiers(query: &str) -> String {
+    let tree = |text: &str| parsed(text).map(|query| simplify(query.root));
+    let required = match tree(query) {
+        Some(Node::And(all)) => all,
+        _ => Vec::new(),
+    };
+    let is_exclusion = |word: &&str| {
+        word.strip_prefix('-').is_some_and(|qualifier| !conditions(qualifier).is_empty())
+            && tree(word).is_some_and(|node| required.contains(&node))
+    };
+    let selecting = conditions(query).into_iter().filter_map(|one| query.get(one.position));
+    selecting.chain(query.split_whitespace().filter(is_exclusion)).collect::<Vec<_>>().join(" ")
+}
+
 /// Returns the start of the titles that a query makes needless: `owner/name:` if it names its one repository in full.
 pub fn known_prefix(query: &str) -> Option<String> {
     let mut all = conditions(query).into_iter();
@@ -150,6 +165,12 @@ mod tests {
         }
         assert_eq!(word("$b"), r"\$b\b");
         assert_eq!(word("::"), "::");
+    }
+
+    #[test]
+    fn qualifiers_of_files_are_kept_without_the_patterns() {
+        let query = "no space -path:_test.go repo:a/b -content:x lang:go (y OR -path:z)";
+        assert_eq!(file_qualifiers(query), "repo:a/b lang:go -path:_test.go");
     }
 
     #[test]

@@ -41,10 +41,20 @@ enum Qualifier {
 /// Finds the lines that use a name.
 pub async fn references(
     api: &impl Api,
-    (typed, filter, context): (&str, Option<&str>, u64),
+    lookup: (&str, Option<&str>, u64),
     mut answer: Answer,
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
+    let (results, uses) = find(api, lookup, &mut answer).await?;
+    Ok(write(api, results, &View::Uses(uses), answer, from).await?.text())
+}
+
+/// Searches for a name, and returns the filter that selects its uses among the results.
+pub async fn find(
+    api: &impl Api,
+    (typed, filter, context): (&str, Option<&str>, u64),
+    answer: &mut Answer,
+) -> Result<(Results, Uses), Failure> {
     let typed = typed.trim();
     let (qualifier, name) = split_name(typed);
     let any_use = format!("content:/{}/ case:yes", word(&name));
@@ -53,8 +63,8 @@ pub async fn references(
     });
     let query = format!("{any_use} {}", mention.as_deref().unwrap_or_default());
     let query = filtered(&query, filter)?;
-    let page = first_page(api, &query, Content::Lines(context), &mut answer).await?;
-    note_alerts(api, &page, &mut answer).await?;
+    let page = first_page(api, &query, Content::Lines(context), answer).await?;
+    note_alerts(api, &page, answer).await?;
     let qualifier = match qualifier {
         Some(qualifier) => Some(classify(api, (typed, &name), qualifier, &page.query).await?),
         None => None,
@@ -69,8 +79,7 @@ pub async fn references(
             ));
         }
     }
-    let results = Results::new(api, page, &mut answer).await?;
-    write(api, results, &View::Uses(Uses { name, qualifier }), answer, from).await
+    Ok((Results::new(api, page, answer).await?, Uses { name, qualifier }))
 }
 
 /// Looks up the definitions of a qualified name, in the repositories of a query. A qualifier without any is taken as a

@@ -6,7 +6,7 @@ use super::answer::Answer;
 use super::api::{Api, Failure};
 use super::correct::{first_page, note_alerts};
 use super::cursor::Cursor;
-use super::listing::{View, describe, write};
+use super::listing::{Listing, View, describe, write};
 use super::query::refuse_count;
 use super::results::{Content, Page, Results, best_answers, sample};
 use super::rows::Context;
@@ -23,9 +23,10 @@ const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who
 pub async fn search(
     api: &impl Api,
     (query, context): (&str, Context),
+    view: &View,
     mut answer: Answer,
     from: Option<Cursor>,
-) -> Result<String, Failure> {
+) -> Result<Listing, Failure> {
     refuse_count(query)?;
     let content = Content::Lines(context.before.max(context.after));
     let results = match as_question(api, query, content).await? {
@@ -35,7 +36,7 @@ pub async fn search(
         }
         None => matches(api, query, content, &mut answer).await?,
     };
-    write(api, results, &View::Matches(context), answer, from).await
+    write(api, results, view, answer, from).await
 }
 
 /// Returns the first page for a query that is a question. Files that have all words of "how does it expire" are mostly
@@ -113,7 +114,7 @@ pub async fn list(
     let page = first_page(api, query, Content::None, &mut answer).await?;
     note_alerts(api, &page, &mut answer).await?;
     let results = Results::new(api, page, &mut answer).await?;
-    write(api, results, &view, answer, from).await
+    Ok(write(api, results, &view, answer, from).await?.text())
 }
 
 /// Returns the first page for the words of a query as one phrase, if there are several and a file has the phrase.

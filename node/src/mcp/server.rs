@@ -14,9 +14,11 @@ use tokio::time::timeout;
 use super::answer::Answer;
 use super::api::{Api, Failure};
 use super::cursor::Cursor;
-use super::definitions::definitions;
+use super::definitions::{definitions, split_list};
 use super::files;
+use super::follow_up::{with_owners_uses, with_uses};
 use super::listing::View;
+use super::query::file_qualifiers;
 use super::references::references;
 use super::rows::Context;
 use super::search::{list, search};
@@ -62,14 +64,32 @@ impl<A: Api> Tools<A> {
         match tool.task {
             Task::Search => {
                 let context = Context { before: arguments.before(), after: arguments.context() };
-                search(api, (text("query"), context), answer, from).await
+                let view = match arguments.then() {
+                    Some(Task::Definitions) => View::Enclosing(context),
+                    Some(Task::References) => View::MatchesAndOwners(context),
+                    _ => View::Matches(context),
+                };
+                let listing = search(api, (text("query"), context), &view, answer, from).await?;
+                match view {
+                    View::MatchesAndOwners(_) => {
+                        let filter = file_qualifiers(&listing.query);
+                        with_owners_uses(api, listing, &filter).await
+                    }
+                    _ => Ok(listing.text()),
+                }
             }
             Task::Read => {
                 let location = files::location(text("file"), arguments.text("revision"));
                 files::file(api, location, arguments.text("lines"), answer, from).await
             }
             Task::List => self.list(arguments, answer, from).await,
-            Task::Definitions => definitions(api, lookup, answer, from).await,
+            Task::Definitions => {
+                let listing = definitions(api, lookup, answer, from).await?;
+                match arguments.then() {
+                    Some(_) => with_uses(api, listing, split_list(lookup.0)?, lookup.1).await,
+                    None => Ok(listing.text()),
+                }
+            }
             Task::References => references(api, lookup, answer, from).await,
         }
     }

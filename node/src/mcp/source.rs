@@ -73,10 +73,31 @@ impl Source {
         if between.all(|other| shown.contains(&other)) {
             return None;
         }
-        let outer = inner.container.and_then(|index| self.definitions.get(index));
-        let outer = outer.filter(|outer| !is_module(outer));
-        let outer = outer.map_or(String::new(), |outer| format!("{}.", outer.name));
-        Some(format!("in {outer}{} {}-{}", inner.name, inner.extent.start(), inner.extent.end()))
+        let (first, last) = (inner.extent.start(), inner.extent.end());
+        Some(format!("in {} {first}-{last}", self.qualified_name(inner)))
+    }
+
+    /// Returns the index of the definition that a line belongs to: the innermost function around it, or else the
+    /// innermost type or constant.
+    pub fn owner(&self, line: u32) -> Option<usize> {
+        let all = self.definitions.iter().enumerate();
+        let around = all.filter(|(_, one)| one.extent.contains(&line) && !is_module(one));
+        let inner = around.min_by_key(|(_, one)| {
+            (!one.kind.is_callable(), one.extent.end() - one.extent.start())
+        });
+        inner.map(|(index, _)| index)
+    }
+
+    /// Returns the type or function that a definition is in.
+    pub fn container(&self, definition: &Definition) -> Option<&Definition> {
+        self.definitions.get(definition.container?).filter(|outer| !is_module(outer))
+    }
+
+    pub fn qualified_name(&self, definition: &Definition) -> String {
+        match self.container(definition) {
+            Some(outer) => format!("{}.{}", outer.name, definition.name),
+            None => definition.name.clone(),
+        }
     }
 }
 

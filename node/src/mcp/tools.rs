@@ -46,6 +46,8 @@ enum Kind {
     Text,
     /// An integer within these bounds.
     Number(u64, u64),
+    /// One of these words.
+    Choice(&'static [&'static str]),
 }
 
 const fn text(name: &'static str, description: &'static str) -> Argument {
@@ -65,6 +67,16 @@ const BEFORE: Argument = Argument {
     name: "before",
     description: "Lines above each match, if not `context`",
     kind: Kind::Number(0, 100),
+};
+const AFTER_SEARCH: Argument = Argument {
+    name: "then",
+    description: "Saves the next call: print the whole definition around each match, or add its uses",
+    kind: Kind::Choice(&["definitions", "references"]),
+};
+const AFTER_DEFINITIONS: Argument = Argument {
+    name: "then",
+    description: "Saves the next call: add the uses",
+    kind: Kind::Choice(&["references"]),
 };
 const TOKENS: Argument = Argument {
     name: "tokens",
@@ -91,7 +103,14 @@ pub const TOOLS: [ToolSpec; 5] = [
                 `patterntype:question` lists more, `patterntype:exact` none. Unmarked results are exact. A query without results \
                 is corrected and run, with a note. An answer of any tool is complete unless it has a cursor or a note \
                 `incomplete`. Example: `\"retry after\" lang:rust -path:tests`",
-        arguments: &[required("query", "What to search for"), CONTEXT, BEFORE, TOKENS, CURSOR],
+        arguments: &[
+            required("query", "What to search for"),
+            CONTEXT,
+            BEFORE,
+            AFTER_SEARCH,
+            TOKENS,
+            CURSOR,
+        ],
     },
     ToolSpec {
         task: Task::Read,
@@ -121,6 +140,7 @@ pub const TOOLS: [ToolSpec; 5] = [
             required("name", "Names, qualified or not, between commas"),
             FILTER,
             CONTEXT,
+            AFTER_DEFINITIONS,
             TOKENS,
             CURSOR,
         ],
@@ -146,6 +166,9 @@ impl ToolSpec {
                 Kind::Number(least, most) => json!({
                     "type": "integer", "minimum": least, "maximum": most, "description": argument.description,
                 }),
+                Kind::Choice(words) => {
+                    json!({"type": "string", "enum": words, "description": argument.description})
+                }
             };
             (argument.name.to_owned(), schema)
         });
@@ -203,7 +226,11 @@ impl ToolSpec {
                         )));
                     }
                 }
-                Kind::Required | Kind::Text => {}
+                Kind::Choice(words) if given.is_some_and(|given| !words.contains(&given)) => {
+                    let (name, words) = (argument.name, words.join(" or "));
+                    return Err(Failure(format!("`{name}` must be {words}")));
+                }
+                Kind::Required | Kind::Text | Kind::Choice(_) => {}
             }
         }
         Ok(arguments)
@@ -232,6 +259,12 @@ impl Arguments {
 
     pub fn before(&self) -> u64 {
         self.number(BEFORE.name).unwrap_or_else(|| self.context())
+    }
+
+    /// Returns the tool whose work the call does as well.
+    pub fn then(&self) -> Option<Task> {
+        let name = self.text(AFTER_SEARCH.name)?;
+        TOOLS.iter().find(|tool| tool.name == name).map(|tool| tool.task)
     }
 
     pub fn tokens(&self) -> u64 {
@@ -273,7 +306,11 @@ mod tests {
         for (bad, named) in [
             (json!({}), "`query` is missing"),
             (json!({"query": " "}), "`query` is missing"),
-            (json!({"query": "x", "limit": 3}), "it has query, context, before, tokens, cursor"),
+            (
+                json!({"query": "x", "limit": 3}),
+                "it has query, context, before, then, tokens, cursor",
+            ),
+            (json!({"query": "x", "then": "read"}), "must be definitions or references"),
             (json!({"query": ["x"]}), "`query` must be"),
             (json!({"query": "x", "tokens": 1}), "from 400 to 20000"),
             (json!({"query": "x", "tokens": 1.5}), "from 400 to 20000"),
