@@ -136,3 +136,26 @@ fn a_second_cluster_in_the_same_folder_leaves_the_first_alone() {
     assert!(second.stderr.contains("is in use") && second.stderr.contains("--dir"), "{second:?}");
     assert!(cluster.data(0).join("server.json").exists());
 }
+
+#[test]
+fn a_data_folder_may_have_the_signs_of_urls_in_its_name() {
+    let (folder, git) = (tempfile::tempdir().unwrap(), text());
+    let data = folder.path().join("a%20b?c#d");
+    fs::create_dir(&data).unwrap();
+    let mut server = Server::start_in(&data, &ServerOptions::default());
+    server.add(&git.url());
+    assert_eq!(server.stop(), 0);
+    assert!(data.join("catalog.db").is_file());
+
+    // Where earlier releases put the catalog of a folder with percent escapes.
+    let decoded = folder.path().join("a b?c#d");
+    fs::create_dir(&decoded).unwrap();
+    for name in ["catalog.db", "catalog.db-wal"] {
+        if data.join(name).exists() {
+            fs::rename(data.join(name), decoded.join(name)).unwrap();
+        }
+    }
+    let server = Server::start_in(&data, &ServerOptions::default());
+    assert_eq!(server.paths("needle"), ["owner/shop:a.txt"]);
+    assert!(!data.join("catalog.db").exists());
+}

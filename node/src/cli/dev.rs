@@ -60,6 +60,7 @@ pub async fn run(args: &ClusterDevArgs) -> Result<Exit, CommandError> {
     let gossip = GossipPort::reserve(args.nodes as usize)?;
     let address = |port: &GossipPort| format!("127.0.0.1:{}", port.port);
     let join = gossip.iter().map(address).collect::<Vec<_>>().join(",");
+    let database = aeterna_repo::DatabaseUrl::sqlite(&folder.join("catalog.db"));
     let mut processes = Vec::new();
     for (number, port) in (1..).zip(&gossip) {
         let settings = [
@@ -73,7 +74,7 @@ pub async fn run(args: &ClusterDevArgs) -> Result<Exit, CommandError> {
             ("cluster.disk_high_percent", "100".to_owned()),
             ("cold_storage.provider", "local".to_owned()),
             ("cold_storage.path", folder.join("cold").display().to_string()),
-            ("database_url", format!("sqlite://{}", folder.join("catalog.db").display())),
+            ("database_url", database.expose().to_owned()),
             ("node_name", format!("node-{number}")),
         ];
         let given = args.set.iter().map(|(key, value)| (key.as_str(), value.clone()));

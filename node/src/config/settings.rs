@@ -9,6 +9,7 @@ use aeterna_cluster::shard_map::MAX_SHARDS;
 use aeterna_cluster::supervisor::rules::Rules;
 use aeterna_repo::ManagerConfig;
 use aeterna_repo::cold_storage::ColdLimits;
+use percent_encoding::percent_decode_str;
 
 use super::connections::Connections;
 use super::values::{
@@ -411,8 +412,18 @@ impl Config {
             self.cold_path = self.data.join("cold");
         }
         if self.database_url == DatabaseUrl::sqlite(&PathBuf::new()) {
-            self.database_url = DatabaseUrl::sqlite(&self.data.join("catalog.db"));
+            self.database_url = DatabaseUrl::sqlite(&self.catalog_file());
         }
+    }
+
+    /// Returns the SQLite file of the data folder. Format 2 and earlier may have it at the path with its
+    /// percent escapes decoded: in `a b/` for the data folder `a%20b/`.
+    fn catalog_file(&self) -> PathBuf {
+        let file = self.data.join("catalog.db");
+        let text = file.to_string_lossy();
+        let decoded = PathBuf::from(&*percent_decode_str(&text).decode_utf8_lossy());
+        let is_misplaced = self.base_path.exists() && !file.exists() && decoded.exists();
+        if is_misplaced { decoded } else { file }
     }
 }
 

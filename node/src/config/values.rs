@@ -123,7 +123,7 @@ impl DatabaseUrl {
     }
 
     pub fn sqlite(file: &Path) -> Self {
-        Self(format!("sqlite://{}", file.display()))
+        Self(aeterna_repo::DatabaseUrl::sqlite(file).expose().to_owned())
     }
 }
 
