@@ -185,3 +185,19 @@ fn a_log_line_about_a_failure_leads_to_its_trace_which_has_the_reason() {
         assert!(error(failing).is_some_and(|reason| reason.len() > 10), "{:?}", collector.spans());
     }
 }
+
+#[test]
+fn traces_over_plain_http_need_no_trusted_certificates() {
+    let (collector, empty) = (Collector::start(), tempfile::tempdir().unwrap());
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut options = ServerOptions::set(&[&collector.setting()]);
+    for (name, path) in [("SSL_CERT_FILE", file.path()), ("SSL_CERT_DIR", empty.path())] {
+        options.environment.push((name.to_owned(), path.display().to_string()));
+    }
+    let mut server = Server::start_with(&options);
+    let request = Request::new("GET", "/api/v1/search?q=haystack");
+    let parent = format!("00-{TRACE}-{CLIENT}-01");
+    assert_eq!(request.header("traceparent", &parent).send(server.address).status, 200);
+    assert_eq!(server.stop(), 0);
+    assert!(collector.spans().iter().any(|span| span.trace == TRACE));
+}

@@ -84,10 +84,14 @@ impl Client {
             builder = builder.no_proxy();
         }
         let broken = |detail| ClientError::Broken { server: server.to_owned(), detail };
-        // Also for `http://`: reqwest's own TLS configuration fails on a machine without trusted certificates.
-        let tls = aeterna_access::tls::client_config(None, None);
-        let builder =
-            builder.tls_backend_preconfigured(tls.map_err(|error| broken(error.to_string()))?);
+        let builder = if loopback && base.scheme() == "http" {
+            // Reading the trusted certificates would take longer than most commands.
+            builder.tls_certs_only([])
+        } else {
+            // reqwest's own TLS configuration fails on a machine without trusted certificates, also for `http://`.
+            let tls = aeterna_access::tls::client_config(None, None);
+            builder.tls_backend_preconfigured(tls.map_err(|error| broken(error.to_string()))?)
+        };
         let http = builder.build().map_err(|error| broken(error.to_string()))?;
         let given = std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.is_empty());
         let stored = match &given {

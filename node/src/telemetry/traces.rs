@@ -104,6 +104,9 @@ fn over_http(sending: &ExporterConfig) -> Result<SpanExporter, TracesError> {
     let mut client = reqwest::blocking::Client::builder().timeout(sending.timeout);
     if let Some(path) = &sending.authorities {
         client = client.tls_certs_only(reqwest::Certificate::from_pem_bundle(&read(path)?)?);
+    } else if sending.address.starts_with("http:") {
+        // reqwest would refuse to start on a machine without trusted certificates.
+        client = client.tls_certs_only([]);
     }
     if let Some((key, certificate)) = &sending.identity {
         let pem = [read(key)?, read(certificate)?].join(&b'\n');
