@@ -11,9 +11,10 @@ const PORTS: Range<u16> = 20_000..32_000;
 /// Distance between the first ports that two processes try.
 const PORTS_PER_PROCESS: u32 = 128;
 
-/// Returns a loopback address at which nothing listens.
+/// Returns a loopback address at which nothing listens. The system does not give its port to other sockets.
 pub fn free_address() -> io::Result<SocketAddr> {
-    free_address_on(Ipv4Addr::LOCALHOST.into())
+    let [port] = free_ports()?;
+    Ok((Ipv4Addr::LOCALHOST, port).into())
 }
 
 pub fn free_address_on(ip: IpAddr) -> io::Result<SocketAddr> {
