@@ -41,6 +41,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         None => program::build()?,
     };
     let packages = make(&program, &options.out, Compression::default())?;
+    write_checksums(&packages.all(), &options.out.join("SHA256SUMS"))?;
     for file in packages.all() {
         println!("{} ({} MB)", file.display(), fs::metadata(file)?.len() / 1_000_000);
     }
@@ -72,23 +73,43 @@ impl Packages {
 fn make(program: &Path, folder: &Path, compression: Compression) -> Result<Packages> {
     let contents = Contents::of(program, compression)?;
     fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
-    let mut checksums = String::new();
-    let mut write = |name: String, bytes: Vec<u8>| {
+    let write = |name: String, bytes: Vec<u8>| {
         let path = folder.join(&name);
         fs::write(&path, &bytes).with_context(|| format!("cannot write {}", path.display()))?;
-        for byte in Sha256::digest(&bytes) {
-            checksums.push_str(&format!("{byte:02x}"));
-        }
-        checksums.push_str(&format!("  {name}\n"));
         anyhow::Ok(path)
     };
-    let packages = Packages {
+    Ok(Packages {
         archive: write(archive::name(&contents), archive::make(&contents)?)?,
         debian: write(debian::name(&contents), debian::make(&contents)?)?,
         redhat: write(redhat::name(&contents), redhat::make(&contents)?)?,
         wheel: write(wheel::name(&contents), wheel::make(&contents)?)?,
-    };
-    let list = folder.join("SHA256SUMS");
-    fs::write(&list, checksums).with_context(|| format!("cannot write {}", list.display()))?;
-    Ok(packages)
+    })
+}
+
+/// Writes the list that `sha256sum --check` reads.
+fn write_checksums(files: &[&Path], list: &Path) -> Result<()> {
+    let mut checksums = String::new();
+    for file in files {
+        let bytes = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+        let digest: String =
+            Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect();
+        let name = file.file_name().unwrap_or_default().display();
+        checksums.push_str(&format!("{digest}  {name}\n"));
+    }
+    fs::write(list, checksums).with_context(|| format!("cannot write {}", list.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn checksums_have_the_format_of_sha256sum() {
+        let folder = Folder::new("aeterna-checksums-").unwrap();
+        let (file, list) = (folder.join("a.deb"), folder.join("SHA256SUMS"));
+        fs::write(&file, "abc").unwrap();
+        write_checksums(&[&file], &list).unwrap();
+        let digest = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
+        assert_eq!(fs::read_to_string(list).unwrap(), format!("{digest}  a.deb\n"));
+    }
 }
