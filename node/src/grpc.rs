@@ -19,7 +19,7 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::api::json;
 use crate::cluster::Cluster;
-use crate::gather::{self, Failed, Running, Wanted};
+use crate::gather::{self, PartFailure, PartSlot, ShardEpochs};
 use crate::http::problem::Problem;
 use crate::http::search::{number_of, permit_of};
 use crate::http::{AppState, forward};
@@ -73,11 +73,11 @@ fn refused(problem: Problem) -> Status {
     Status::with_details(Code::Aborted, refusal.body.detail, details)
 }
 
-fn failed(failed: Failed) -> Status {
+fn failed(failed: PartFailure) -> Status {
     match failed {
-        Failed::Refused(error) => refused(error.into()),
-        Failed::Silent => Status::deadline_exceeded("no answer"),
-        Failed::Broken(what) => Status::unavailable(what),
+        PartFailure::Refused(error) => refused(error.into()),
+        PartFailure::Silent => Status::deadline_exceeded("no answer"),
+        PartFailure::Broken(what) => Status::unavailable(what),
     }
 }
 
@@ -130,7 +130,7 @@ impl Node for NodeService {
                 state.config.concurrent_parts
             )))
         })?;
-        let wanted: Wanted =
+        let wanted: ShardEpochs =
             message.shards.iter().map(|shard| (shard.shard, shard.epoch)).collect();
         let span = tracing::info_span!("part", request_id = %message.request_id, trace_id = %message.trace_id, otel.kind = traces::server());
         traces::continue_trace(
@@ -140,7 +140,7 @@ impl Node for NodeService {
         let by = state.access.decode_caller(&message.caller, &message.request_id)?;
         let key = (node, message.search);
         let request = SearchRequest { caller: number_of(&by), ..engine_request(state, message) };
-        let running = Running { _permit: permit, _counted: self.cluster.metrics().part_running() };
+        let running = PartSlot { _permit: permit, _counted: self.cluster.metrics().part_running() };
         let pauses = request.first.is_some();
         let start = || {
             let here = (&*self.cluster, &state.access, &state.pages);

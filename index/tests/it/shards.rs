@@ -5,13 +5,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Mutex, PoisonError};
 
 use aeterna_index::{
     ContentId, ContentReader, ContentSource, IndexError, Maintenance, NoProgress, ReadError,
     RepositoryInfo, RepositoryUpdate, ShardSet,
 };
 use aeterna_testkit::Random;
+use parking_lot::Mutex;
 
 use crate::support::{
     Memory, all, file, files_of, index, info, open, options, path, paths, replace, settle,
@@ -113,7 +113,7 @@ impl ContentReader for HeldReader<'_> {
     fn read(&mut self, id: &ContentId, limit: u64, into: &mut Vec<u8>) -> Result<(), ReadError> {
         let _ = self.0.read.send(());
         // Fails when the sender is dropped, and the read continues then, too.
-        let _ = self.0.go_on.lock().unwrap_or_else(PoisonError::into_inner).recv();
+        let _ = self.0.go_on.lock().recv();
         self.1.read(id, limit, into)
     }
 }

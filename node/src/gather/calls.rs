@@ -11,7 +11,9 @@ use tokio::time::timeout;
 use super::part::MessageStream;
 use super::plan::{self, Assignment};
 use super::shards::unserved_warnings;
-use super::{Begin, Failed, GatherError, Gathering, Message, part_request, remote, start_part};
+use super::{
+    Begin, GatherError, Gathering, Message, PartFailure, part_request, remote, start_part,
+};
 
 /// Limit of nodes that are asked for the same shards, one after another.
 const MOST_TRIES: usize = 4;
@@ -110,7 +112,7 @@ impl Gathering<'_> {
         }
         if let Some(left) = self.cluster.busy().left(&assignment.node) {
             let busy = GatherError::Busy { node: assignment.node.clone(), left };
-            return MessageStream::failed(Failed::Refused(busy));
+            return MessageStream::failed(PartFailure::Refused(busy));
         }
         self.cluster.hedging().record_call();
         remote::start(self.cluster, self.caller, request, assignment, self.until)
@@ -136,7 +138,7 @@ impl Gathering<'_> {
         if self.request.cancel.is_cancelled() {
             return Err(SearchError::Cancelled.into());
         }
-        let broke_off = || Message::Failed(Failed::Broken("it broke off".to_owned()));
+        let broke_off = || Message::Failed(PartFailure::Broken("it broke off".to_owned()));
         match next {
             Next::Own(part) => self.handle(source, part.unwrap_or_else(broke_off), output),
             Next::Hedge(number, part) => {
@@ -146,7 +148,7 @@ impl Gathering<'_> {
                 self.hedge(source);
                 Ok(())
             }
-            Next::Late => self.handle(source, Message::Failed(Failed::Silent), output),
+            Next::Late => self.handle(source, Message::Failed(PartFailure::Silent), output),
         }
     }
 
@@ -214,7 +216,7 @@ impl Gathering<'_> {
     fn failed(
         &mut self,
         source: usize,
-        failed: Failed,
+        failed: PartFailure,
         output: Option<&dyn Output>,
     ) -> Result<(), GatherError> {
         self.calls[source].parts = None;
@@ -224,10 +226,10 @@ impl Gathering<'_> {
         let is_for_all =
             |error: &GatherError| error.is_of_request() && !(is_later_page && error.is_gone());
         let failed = match failed {
-            Failed::Refused(error) if is_for_all(&error) => return Err(error),
+            PartFailure::Refused(error) if is_for_all(&error) => return Err(error),
             failed => failed,
         };
-        if let Failed::Refused(error) = &failed
+        if let PartFailure::Refused(error) = &failed
             && let Some(again_after) = error.busy_for()
         {
             self.cluster.busy().pause(&node, again_after);
@@ -248,11 +250,11 @@ impl Gathering<'_> {
         let skipped = failed.skipped(&node, left.iter().copied());
         match failed {
             // No node has the snapshots of the earlier pages any more.
-            Failed::Refused(error) if error.is_gone() => return Err(error),
+            PartFailure::Refused(error) if error.is_gone() => return Err(error),
             // Overload is no reason for an incomplete response: the client should retry.
-            Failed::Refused(error) if error.busy_for().is_some() => return Err(error),
+            PartFailure::Refused(error) if error.busy_for().is_some() => return Err(error),
             // The error already lists what is missing.
-            Failed::Refused(error) if error.is_incomplete() => return Err(error),
+            PartFailure::Refused(error) if error.is_incomplete() => return Err(error),
             _ if self.request.require_complete => {
                 return Err(SearchError::Incomplete(vec![skipped]).into());
             }

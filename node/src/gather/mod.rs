@@ -28,7 +28,7 @@ use tokio::runtime::Handle;
 use self::calls::Call;
 use self::cursor::{ClusterCursor, NodeCursor};
 pub use self::error::{GatherError, INCOMPLETE};
-pub use self::part::{Running, Wanted, start as start_part};
+pub use self::part::{PartSlot, ShardEpochs, start as start_part};
 use self::plan::{Assignment, Plan, shard_names};
 pub use self::remote::{WITHOUT_ACCESS, encoded};
 use self::shards::{UnservedShard, unserved_warnings};
@@ -60,7 +60,7 @@ pub enum Message {
     /// one, this is its end.
     Paused(Box<Ending>),
     End(Box<Ending>),
-    Failed(Failed),
+    Failed(PartFailure),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ pub struct Begin {
 
 /// Why a node has no part in the response.
 #[derive(Debug)]
-pub enum Failed {
+pub enum PartFailure {
     /// The request is wrong or its cursor has expired, which applies to all nodes; or this node is
     /// overloaded.
     Refused(GatherError),
@@ -84,7 +84,7 @@ pub enum Failed {
     Broken(String),
 }
 
-impl Failed {
+impl PartFailure {
     /// Returns the label for metrics.
     fn outcome(&self) -> &'static str {
         match self {

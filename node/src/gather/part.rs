@@ -17,7 +17,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
 use super::shards::{LocalShards, UnservedShard, searchable_shards};
-use super::{Begin, Failed, Message};
+use super::{Begin, Message, PartFailure};
 use crate::access::Access;
 use crate::api::result::write_result;
 use crate::cluster::Cluster;
@@ -38,13 +38,13 @@ const SIGN_OF_LIFE: Duration = Duration::from_millis(250);
 
 /// A running part of another node's search, which occupies a slot.
 #[derive(Debug)]
-pub struct Running {
+pub struct PartSlot {
     pub _permit: OwnedSemaphorePermit,
     pub _counted: PartRunning,
 }
 
 /// Requested shards, each with the epoch in the caller's shard map.
-pub type Wanted = BTreeMap<u32, u64>;
+pub type ShardEpochs = BTreeMap<u32, u64>;
 
 /// The receiving end of a search. Dropping it cancels the search.
 #[derive(Debug)]
@@ -59,7 +59,7 @@ pub struct MessageStream {
 
 impl MessageStream {
     /// Returns the result of a node that was not called, for this reason.
-    pub fn failed(failed: Failed) -> Self {
+    pub fn failed(failed: PartFailure) -> Self {
         let (sender, parts) = mpsc::channel(1);
         // The new channel has room for one message.
         let _ = sender.try_send(Message::Failed(failed));
@@ -97,8 +97,8 @@ pub fn start(
     (cluster, access, pages): (&Cluster, &Arc<Access>, &Arc<FirstPages>),
     caller: &Caller,
     mut request: SearchRequest,
-    wanted: &Wanted,
-    running: Option<Running>,
+    wanted: &ShardEpochs,
+    running: Option<PartSlot>,
 ) -> MessageStream {
     let (sender, parts) = mpsc::channel(PARTS_AHEAD);
     let (more, wanted_more) = mpsc::channel(1);
@@ -149,11 +149,11 @@ pub fn start(
             }
             Err(SearchError::Index(error)) => {
                 tracing::error!(%error, "a search failed");
-                Message::Failed(Failed::Broken(
+                Message::Failed(PartFailure::Broken(
                     "its index failed; its log has the cause".to_owned(),
                 ))
             }
-            Err(error) => Message::Failed(Failed::Refused(error.into())),
+            Err(error) => Message::Failed(PartFailure::Refused(error.into())),
         });
     });
     MessageStream { parts, responded, more, _guard: guard }

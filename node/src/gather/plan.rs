@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::GatherError;
 use super::cursor::ClusterCursor;
-use super::part::Wanted;
+use super::part::ShardEpochs;
 use crate::cluster::Cluster;
 
 /// The plan of a search.
@@ -33,7 +33,7 @@ pub struct Assignment {
     pub node: NodeName,
     pub address: String,
     /// The shards, each with its epoch.
-    pub shards: Wanted,
+    pub shards: ShardEpochs,
     /// The cursor of the node's last page.
     pub cursor: Option<String>,
     /// Position at which the node's results begin.
@@ -46,7 +46,7 @@ impl Assignment {
     /// Returns a request for the first page, without shards yet.
     fn of(target: Target, tried: Vec<NodeName>) -> Self {
         let Target { name: node, address, .. } = target;
-        let shards = Wanted::new();
+        let shards = ShardEpochs::new();
         Self { node, address, shards, cursor: None, begin: Place::default(), tried }
     }
 
@@ -128,7 +128,7 @@ fn resumed(cluster: &Arc<Cluster>, cursor: ClusterCursor) -> Result<Vec<Assignme
     assignments.collect()
 }
 
-fn with_epochs(cluster: &Cluster, shards: &[u32]) -> Wanted {
+fn with_epochs(cluster: &Cluster, shards: &[u32]) -> ShardEpochs {
     let map = cluster.map();
     let epoch = |shard: u32| map.shard(ShardId(shard)).map_or(0, |shard| shard.epoch.0);
     shards.iter().map(|shard| (*shard, epoch(*shard))).collect()

@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::part::{CancelOnDrop, MessageStream};
 use super::plan::Assignment;
 use super::shards::UnservedShard;
-use super::{Begin, Failed, GatherError, Message};
+use super::{Begin, GatherError, Message, PartFailure};
 use crate::api::json;
 use crate::api::problem::Refusal;
 use crate::cluster::Cluster;
@@ -71,7 +71,7 @@ pub fn start(
                 Err(failed) => {
                     traces::failed(|| match &failed {
                         // The reason may quote the query, which must not appear in traces.
-                        Failed::Refused(_) => format!("{} refuses", timer.node),
+                        PartFailure::Refused(_) => format!("{} refuses", timer.node),
                         failed => failed.message(&timer.node),
                     });
                     drop(sender.send(Message::Failed(failed)).await);
@@ -173,13 +173,14 @@ async fn ask_node(
     (left, patience): (Duration, Duration),
     timer: &LatencyTimer,
     (sender, mut wanted_more): (&mpsc::Sender<Message>, mpsc::Receiver<()>),
-) -> Result<(), Failed> {
+) -> Result<(), PartFailure> {
     let mut client = client.map_err(failed)?;
     let search = message.search;
     let mut request = traced_request(message);
     request.set_timeout(left);
     let patience = patience.min(left);
-    let answered = timeout(patience, client.search(request)).await.map_err(|_| Failed::Silent)?;
+    let answered =
+        timeout(patience, client.search(request)).await.map_err(|_| PartFailure::Silent)?;
     let mut stream = answered.map_err(failed)?.into_inner();
     loop {
         let part = tokio::select! {
@@ -189,33 +190,37 @@ async fn ask_node(
                 continue;
             }
         };
-        let Some(part) = part.map_err(|_| Failed::Silent)?.map_err(failed)? else { break };
+        let Some(part) = part.map_err(|_| PartFailure::Silent)?.map_err(failed)? else { break };
         let part = decoded(part, timer.has_signed_in);
-        let part = part.map_err(|what| Failed::Broken(what.to_owned()))?;
+        let part = part.map_err(|what| PartFailure::Broken(what.to_owned()))?;
         timer.observe(&part);
         let ended = matches!(part, Message::End(_));
         if sender.send(part).await.is_err() || ended {
             return Ok(());
         }
     }
-    Err(Failed::Broken("it broke off".to_owned()))
+    Err(PartFailure::Broken("it broke off".to_owned()))
 }
 
-async fn resume(client: &mut NodeClient, search: u64, patience: Duration) -> Result<(), Failed> {
+async fn resume(
+    client: &mut NodeClient,
+    search: u64,
+    patience: Duration,
+) -> Result<(), PartFailure> {
     let mut request = tonic::Request::new(proto::ResumeRequest { search });
     request.set_timeout(patience);
     let resumed = timeout(patience, client.resume(request)).await;
-    resumed.map_err(|_| Failed::Silent)?.map_err(failed)?;
+    resumed.map_err(|_| PartFailure::Silent)?.map_err(failed)?;
     Ok(())
 }
 
-fn failed(status: Status) -> Failed {
+fn failed(status: Status) -> PartFailure {
     if let Ok(refusal) = serde_json::from_slice::<Refusal>(status.details()) {
-        return Failed::Refused(GatherError::Refused(refusal));
+        return PartFailure::Refused(GatherError::Refused(refusal));
     }
     match status.code() {
-        Code::DeadlineExceeded | Code::Cancelled => Failed::Silent,
-        _ => Failed::Broken(status.message().to_owned()),
+        Code::DeadlineExceeded | Code::Cancelled => PartFailure::Silent,
+        _ => PartFailure::Broken(status.message().to_owned()),
     }
 }
 
@@ -287,7 +292,7 @@ fn encoded_ending(end: &Ending) -> proto::End {
 }
 
 /// Encodes a message. `for_caller` states whether this node has access control.
-pub fn encoded(part: Message, for_caller: bool) -> Result<proto::SearchPart, Failed> {
+pub fn encoded(part: Message, for_caller: bool) -> Result<proto::SearchPart, PartFailure> {
     let part = match part {
         Message::Ranked(ranked) => search_part::Part::Found(encoded_ranked(ranked)),
         Message::InParts(ranked) => search_part::Part::InParts(encoded_ranked(ranked)),

@@ -11,7 +11,7 @@ use aeterna_repo::RepoManager;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-use super::Wanted;
+use super::ShardEpochs;
 use super::plan::shard_names;
 use crate::access::Access;
 
@@ -60,7 +60,7 @@ pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Skipped> {
 pub fn searchable_shards(
     (manager, access): (&RepoManager, &Access),
     map: &ShardMap,
-    wanted: &Wanted,
+    wanted: &ShardEpochs,
     (caller, about): (&Caller, About),
 ) -> (LocalShards, Visible) {
     let before = classify(manager, map, wanted, true);
@@ -117,7 +117,7 @@ fn outdated(manager: &RepoManager, serving: &[u32], visible: &Visible) -> Option
 fn classify(
     manager: &RepoManager,
     map: &ShardMap,
-    wanted: &Wanted,
+    wanted: &ShardEpochs,
     are_compared: bool,
 ) -> LocalShards {
     let mut local = LocalShards::default();
