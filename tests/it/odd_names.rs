@@ -21,6 +21,7 @@ fn pages_mark_characters_that_change_the_order_of_others() {
         format!("/r/owner/odd/-/file/{folder}/{folder}"),
         format!("/r/owner/odd/-/blame/{folder}/{folder}"),
         format!("/r/owner/odd/-/history/{folder}/{folder}"),
+        "/r/owner/odd/-/commit/HEAD".to_owned(),
         "/search?q=text".to_owned(),
     ] {
         let reply = server.get(&page);

@@ -1,6 +1,7 @@
 //! Tests of the web UI: pages without JavaScript here, and journeys in a real browser in a submodule.
 
 mod base_path;
+mod commits;
 mod journeys;
 mod reader;
 mod results;

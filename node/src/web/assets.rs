@@ -23,6 +23,7 @@ macro_rules! asset {
 }
 
 pub static STYLE: LazyLock<Asset> = asset!("style.css", "text/css; charset=utf-8");
+pub static COMMITS_STYLE: LazyLock<Asset> = asset!("commits.css", "text/css; charset=utf-8");
 pub static SCRIPT: LazyLock<Asset> = asset!("app.js", "text/javascript; charset=utf-8");
 pub static BOX_SCRIPT: LazyLock<Asset> = asset!("box.js", "text/javascript; charset=utf-8");
 pub static RESULTS_SCRIPT: LazyLock<Asset> = asset!("results.js", "text/javascript; charset=utf-8");
@@ -45,8 +46,16 @@ impl Asset {
 /// Sends a file. During an upgrade, a page from one node may ask another node for a version that it
 /// lacks.
 pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem> {
-    let all: &[&Asset] =
-        &[&STYLE, &SCRIPT, &BOX_SCRIPT, &RESULTS_SCRIPT, &ICON, &READER_STYLE, &READER_SCRIPT];
+    let all: &[&Asset] = &[
+        &STYLE,
+        &COMMITS_STYLE,
+        &SCRIPT,
+        &BOX_SCRIPT,
+        &RESULTS_SCRIPT,
+        &ICON,
+        &READER_STYLE,
+        &READER_SCRIPT,
+    ];
     let asset = all.iter().find(|asset| asset.name == name).ok_or_else(|| {
         Problem::new(StatusCode::NOT_FOUND, "not-found", "there is nothing at this path")
     })?;

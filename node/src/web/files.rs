@@ -16,7 +16,7 @@ use super::code::{Code, Mark, file as code_of_file, plain};
 use super::finder::{self, Finder};
 use super::frame::{Frame, Html, Pages, html, page, render_part};
 use super::highlight::{Styles, colours};
-use super::history::{history, origins};
+use super::history::{history, last_change, origins};
 use super::links::Target;
 use super::matches::{self, Matches};
 use super::outline::{self, Entry};
@@ -71,7 +71,11 @@ pub async fn get(
         "file" => file(&visitor, &name, &path, &wanted.rev, &wanted.q, false).await,
         "blame" => file(&visitor, &name, &path, &wanted.rev, &wanted.q, true).await,
         "history" => history(&visitor, &name, &path, &wanted.rev, wanted.cursor.as_deref()).await,
+        "last-change" => last_change(&visitor, &name, &path, &wanted.rev).await,
         "raw" => raw(&visitor, &name, &path, &wanted.rev).await,
+        "commit" | "commits" | "compare" => {
+            super::commits::get(&visitor, &name, (&part, &path), &uri).await
+        }
         _ => Err(nothing()),
     }
 }

@@ -49,6 +49,10 @@ pub fn part_of(name: &str, part: &str) -> String {
     format!("{}{SEPARATOR}{part}", repository(name))
 }
 
+pub fn commit(name: &str, id: &str) -> String {
+    part_of(name, &format!("commit/{}", value(id)))
+}
+
 /// Accepts only HTTP and HTTPS URLs, since the URL comes from a forge.
 pub fn forge(url: &str) -> String {
     let is_web = url.starts_with("https://") || url.starts_with("http://");

@@ -47,6 +47,8 @@ pub struct Hit {
     pub about: Vec<String>,
     /// The commit from which the script reads more lines; empty if the result is no file.
     pub commit: String,
+    /// Link to the commit that last changed the file, if the query is about that change.
+    pub last_change: Option<String>,
     /// The visible chunks.
     pub chunks: Vec<Vec<Line>>,
     /// The folded chunks.
@@ -149,8 +151,12 @@ fn hit(
         let path = format!("path:/^{}$/", escaped(&result.path));
         links::search(&narrowed.with(&format!("{} {path}", filter("repo", &result.repository))))
     });
+    let has_last_change =
+        result.page.is_none() && ["updated:", "author:"].iter().any(|name| query.contains(name));
     Hit {
         is_passage,
+        last_change: has_last_change
+            .then(|| links::path("last-change", &result.repository, &path, revision)),
         link: first.map_or_else(|| page.clone(), |line| line.link.clone()),
         path: name,
         about: about(result, is_passage),

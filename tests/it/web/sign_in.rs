@@ -101,6 +101,9 @@ fn a_hidden_repository_has_no_pages() {
         "/-/raw/README",
         "/-/blame/README",
         "/-/history/README",
+        "/-/commit/HEAD",
+        "/-/commits",
+        "/-/compare?base=HEAD",
     ] {
         let target = |name: &str| format!("/r/owner/{name}{part}");
         assert_eq!(guarded.send("GET", &target("shop"), &developer, "").status, 200, "{part}");
