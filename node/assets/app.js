@@ -70,7 +70,7 @@ const quietly = (promise) => promise.catch((error) => {
 // Keys.
 
 function step(by) {
-  const links = $$('.hit h3 a').filter((link) => !link.closest('details:not([open])'));
+  const links = $$('.hit h3 a:first-child').filter((link) => !link.closest('details:not([open])'));
   if (!links.length) return;
   const now = links.findIndex((link) => link.closest('.hit').contains(document.activeElement));
   const next = links[Math.min(Math.max(now + by, 0), links.length - 1)];
