@@ -52,7 +52,6 @@ mod tokens;
 mod tree;
 mod upstream;
 mod visitor;
-mod words;
 
 use std::sync::Arc;
 

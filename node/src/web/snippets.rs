@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::code::{Code, Mark, marked};
 use super::frame::Html;
-use super::words::colours;
+use super::highlight::snippet_colours;
 use crate::api::bytes_of;
 use crate::api::search::{Chunk, Symbol};
 
@@ -142,7 +142,7 @@ impl Snippets<'_> {
         let mut content = bytes_of(&chunk.content, chunk.content_base64.as_deref());
         let end = content.split_inclusive(|byte| *byte == b'\n').take(most).map(<[u8]>::len).sum();
         content.truncate(end);
-        let (marks, styles) = (marks(&chunk), colours(self.language, &content));
+        let (marks, styles) = (marks(&chunk), snippet_colours(self.language, &content));
         let code = Code { text: &content, styles: &styles, marks: &marks };
         let (mut lines, mut start) = (Vec::new(), 0);
         for (number, line) in
