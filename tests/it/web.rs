@@ -2,7 +2,9 @@
 
 mod base_path;
 mod commits;
+mod forms;
 mod journeys;
+mod previews;
 mod reader;
 mod results;
 mod sign_in;
@@ -152,7 +154,7 @@ fn a_file_is_shown_whole() {
             "href=\"/r/owner/shop/-/tree/a/b?rev=main\"",
         ],
     );
-    assert_has(&file("file", "picture.png"), &["This file is binary."]);
+    assert_has(&file("file", "picture.png"), &["/-/image/a/picture.png?rev=main"]);
     assert_has(&file("file", "latin.txt"), &["café crème", "windows-1252"]);
     let raw = file("raw", "page.html");
     assert_eq!(raw.header("content-type"), Some("text/plain; charset=utf-8"));

@@ -27,6 +27,9 @@ pub static COMMITS_STYLE: LazyLock<Asset> = asset!("commits.css", "text/css; cha
 pub static SCRIPT: LazyLock<Asset> = asset!("app.js", "text/javascript; charset=utf-8");
 pub static BOX_SCRIPT: LazyLock<Asset> = asset!("box.js", "text/javascript; charset=utf-8");
 pub static RESULTS_SCRIPT: LazyLock<Asset> = asset!("results.js", "text/javascript; charset=utf-8");
+pub static ADMIN_STYLE: LazyLock<Asset> = asset!("admin.css", "text/css; charset=utf-8");
+pub static PREVIEW_STYLE: LazyLock<Asset> = asset!("preview.css", "text/css; charset=utf-8");
+pub static PREVIEW_SCRIPT: LazyLock<Asset> = asset!("preview.js", "text/javascript; charset=utf-8");
 pub static ICON: LazyLock<Asset> = asset!("icon.svg", "image/svg+xml");
 pub static READER_STYLE: LazyLock<Asset> = asset!("reader.css", "text/css; charset=utf-8");
 pub static READER_SCRIPT: LazyLock<Asset> = asset!("reader.js", "text/javascript; charset=utf-8");
@@ -55,6 +58,9 @@ pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem
         &ICON,
         &READER_STYLE,
         &READER_SCRIPT,
+        &ADMIN_STYLE,
+        &PREVIEW_STYLE,
+        &PREVIEW_SCRIPT,
     ];
     let asset = all.iter().find(|asset| asset.name == name).ok_or_else(|| {
         Problem::new(StatusCode::NOT_FOUND, "not-found", "there is nothing at this path")

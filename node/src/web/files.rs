@@ -20,6 +20,7 @@ use super::history::{history, last_change, origins};
 use super::links::Target;
 use super::matches::{self, Matches};
 use super::outline::{self, Entry};
+use super::preview::{self, Location, Preview, Readme, View};
 use super::repositories::{events, not_indexed, nothing, overview};
 use super::scope::Scope;
 use super::upstream::{self, Upstream};
@@ -68,10 +69,15 @@ pub async fn get(
         "name" => names::get(&visitor, &name, &path, &wanted).await,
         "tree" if wanted.part == "tree" => tree::level(&visitor, &name, &path, &wanted.rev).await,
         "tree" => folder(&visitor, &name, &path, &wanted.rev, wanted.cursor.as_deref()).await,
-        "file" => file(&visitor, &name, &path, &wanted.rev, &wanted.q, false).await,
-        "blame" => file(&visitor, &name, &path, &wanted.rev, &wanted.q, true).await,
+        "file" => {
+            file(&visitor, &name, &path, &wanted.rev, &wanted.q, &View::of(&uri)?, false).await
+        }
+        "blame" => {
+            file(&visitor, &name, &path, &wanted.rev, &wanted.q, &View::source(), true).await
+        }
         "history" => history(&visitor, &name, &path, &wanted.rev, wanted.cursor.as_deref()).await,
         "last-change" => last_change(&visitor, &name, &path, &wanted.rev).await,
+        "image" => preview::image(&visitor, &name, &path, &View::of(&uri)?).await,
         "raw" => raw(&visitor, &name, &path, &wanted.rev).await,
         "commit" | "commits" | "compare" => {
             super::commits::get(&visitor, &name, (&part, &path), &uri).await
@@ -227,6 +233,7 @@ struct FolderPage {
     path: String,
     tree: Html,
     folder: Folder,
+    readme: Option<Readme>,
 }
 
 async fn folder(
@@ -241,8 +248,10 @@ async fn folder(
         tokio::try_join!(visitor.get(&about), listed_from(visitor, name, path, revision, cursor))?;
     let place = Breadcrumbs::new(&repository, "tree", path, revision);
     let tree = tree::beside(visitor, name, path, revision, true).await;
+    let readme =
+        preview::readme(visitor, Location::new(name, path, revision), &folder.entries).await;
     let path = String::from_utf8_lossy(path).into_owned();
-    page(&place.frame(visitor), &FolderPage { place, path, tree, folder })
+    page(&place.frame(visitor), &FolderPage { place, path, tree, folder, readme })
 }
 
 #[derive(Template)]
@@ -264,8 +273,7 @@ struct FilePage {
     /// The target of the form that looks up a name, and its revision.
     lookup: (String, String),
     code: Option<Html>,
-    /// The explanation that replaces the code of a file that cannot be shown.
-    instead: &'static str,
+    preview: Preview,
     outline: Vec<Entry>,
     has_more: bool,
 }
@@ -286,12 +294,14 @@ async fn file(
     path: &[u8],
     revision: &str,
     query: &str,
+    view: &View,
     with_origins: bool,
 ) -> Result<Response, Problem> {
     let about = links::api(name, "");
     let asked = links::api(name, &format!("/file{}", links::api_path(path, revision)));
     let answers: Result<(Repository, File), Problem> =
         tokio::try_join!(visitor.get(&about), visitor.get(&asked));
+    let location = Location::new(name, path, revision);
     let (repository, file) = match answers {
         Err(problem) if problem.body().code == "revision-not-indexed" && !revision.is_empty() => {
             let (detail, link) = (problem.detail(), links::path("file", name, path, ""));
@@ -302,23 +312,16 @@ async fn file(
                 &page,
             );
         }
-        answers => answers?,
+        Err(problem) => return preview::refused(visitor, &location, problem).await,
+        Ok(answers) => answers,
     };
     let kind = if with_origins { "blame" } else { "file" };
     let place = Breadcrumbs::new(&repository, kind, path, revision);
-    let is_binary = file.content.contains('\0');
-    let instead = match file.content.len() {
-        _ if is_binary => "This file is binary.",
-        0 => "This file is empty.",
-        size if size > MAX_SHOWN => {
-            "This file is too large to be shown here; the raw file has all of it."
-        }
-        _ => "",
-    };
+    let preview = Preview::of(location, &file, view, MAX_SHOWN).await?;
     let language = detect(path, file.content.as_bytes());
     let mut about: Vec<String> =
         language.iter().map(|language| language.name().to_owned()).collect();
-    if instead.is_empty() {
+    if preview.shows_source() {
         let lines = file.content.lines().count() as u64;
         about.push(format!(
             "{} {}",
@@ -338,13 +341,13 @@ async fn file(
     );
     let marks = matches.as_ref().map(|matches| matches.marks.clone()).unwrap_or_default();
     let tree = tree::beside(visitor, name, path, revision, false).await;
-    let origins = match instead {
-        "" if with_origins => origins(visitor, name, path, revision).await?,
+    let origins = match preview.shows_source() {
+        true if with_origins => origins(visitor, name, path, revision).await?,
         _ => Vec::new(),
     };
-    let (code, (outline, has_more)) = match instead {
-        "" => render_file(language, file.content.into_bytes(), marks, origins).await?,
-        _ => (None, (Vec::new(), false)),
+    let (code, (outline, has_more)) = match preview.shows_source() {
+        true => render_file(language, file.content.into_bytes(), marks, origins).await?,
+        false => (None, (Vec::new(), false)),
     };
     let other = links::path(if with_origins { "file" } else { "blame" }, name, path, revision);
     let shown = FilePage {
@@ -361,7 +364,7 @@ async fn file(
         matches,
         lookup: (links::path("name", name, path, ""), plain(revision).into_owned()),
         code,
-        instead,
+        preview,
         outline,
         has_more,
         place,

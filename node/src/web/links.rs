@@ -19,7 +19,7 @@ pub fn with_query(page: &str, query: &str) -> String {
     if query.is_empty() || query.len() > MAX_CARRIED_QUERY {
         return page.to_owned();
     }
-    format!("{page}{}q={query}", if page.contains('?') { '&' } else { '?' })
+    with(page, &format!("q={query}"))
 }
 
 /// Links to all results of a query as CSV.
@@ -42,6 +42,11 @@ pub fn page_of(list: &str, cursor: Option<&str>) -> String {
         Some(cursor) => format!("{list}{separator}cursor={}", value(cursor)),
         None => list.to_owned(),
     }
+}
+
+/// Adds parameters, which are escaped already, to a URL.
+pub fn with(page: &str, parameters: &str) -> String {
+    format!("{page}{}{parameters}", if page.contains('?') { '&' } else { '?' })
 }
 
 /// Links to a tab of a repository, such as `events`.

@@ -25,12 +25,18 @@ fn travel(journey: &str, server: &Server, values: &[&str]) {
 
 #[track_caller]
 fn travel_from(url: &str, journey: &str, values: &[&str]) {
-    let script = format!("{}/browser/journeys.mjs", variable("CARGO_MANIFEST_DIR"));
+    run_script("journeys.mjs", &[&[journey, url], values].concat());
+}
+
+/// Runs a script of `tests/browser/` with the browser, the folder of the modules, and `values`.
+#[track_caller]
+pub fn run_script(name: &str, values: &[&str]) {
+    let script = format!("{}/browser/{name}", variable("CARGO_MANIFEST_DIR"));
     let mut node = Command::new("node");
-    node.args([&*script, &variable(BROWSER), &variable(MODULES), journey, url]);
+    node.args([&*script, &variable(BROWSER), &variable(MODULES)]);
     let output = node.args(values).output().expect("Node.js is installed");
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{journey}: {said}");
+    assert!(output.status.success(), "{name} {values:?}: {said}");
 }
 
 /// Creates enough files for facets, one of them with many matches.
