@@ -21,7 +21,7 @@ use super::engines::PAGE;
 use super::engines::aeterna::{self, Aeterna, Stage};
 use super::http::Client;
 use super::indexing;
-use super::measure::Distribution;
+use super::measure::{Distribution, to_f64};
 use crate::{children, paths};
 
 /// The project's own questions, relative to the workspace.
@@ -85,7 +85,7 @@ fn score_answers(options: &Options, folder: &Path) -> Result<()> {
         bail!("{} has none of the repositories; clone those listed above", folder.display());
     }
     let snapshots: Vec<&Snapshot> = present.iter().map(|(_, snapshot)| snapshot).collect();
-    let outcomes = with_server(options, &snapshots, |client| {
+    let outcomes = with_server(options, &snapshots, |_, client| {
         let mut outcomes = Vec::new();
         for mode in Mode::ALL {
             let section = children::section(&format!("asking: {mode}"));
@@ -114,7 +114,7 @@ fn time_large_repository(options: &Options) -> Result<()> {
         text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
     let Corpus { name, git_dir, commit, files, bytes, .. } = Corpus::prepare(&options.source)?;
     let snapshot = Snapshot { name: "bench/large".to_owned(), git_dir, commit };
-    let rows = with_server(options, &[&snapshot], |client| {
+    let rows = with_server(options, &[&snapshot], |server, client| {
         let mut rows = Vec::new();
         for mode in Mode::ALL {
             let pass = || -> Result<Vec<search::Answer>> {
@@ -123,31 +123,35 @@ fn time_large_repository(options: &Options) -> Result<()> {
             };
             let empty = pass()?.iter().filter(|answer| answer.paths.is_empty()).count();
             let (mut times, mut incomplete) = (Vec::new(), 0);
+            let before = server.state()?.cpu;
             for _ in 0..TIMED_PASSES {
                 for answer in pass()? {
                     times.push(answer.elapsed);
                     incomplete += usize::from(answer.status != search::Status::Complete);
                 }
             }
+            let processor = 1e3 * (server.state()?.cpu - before) / to_f64(times.len() as u64);
             let Distribution { p50, p95, max, .. } = Distribution::of(&times);
             rows.push(format!(
-                "| {mode} | {p50:.1} | {p95:.1} | {max:.1} | {empty} | {incomplete} of {} |",
+                "| {mode} | {p50:.1} | {p95:.1} | {max:.1} | {processor:.1} | {empty} | {incomplete} of {} |",
                 times.len()
             ));
         }
         Ok(rows)
     })?;
     println!("\n{} questions on {name}: {} files, {bytes} bytes\n", questions.len(), files.len());
-    println!("| first page | p50, ms | p95, ms | max, ms | find nothing | refused or incomplete |");
-    println!("|---|---|---|---|---|---|\n{}", rows.join("\n"));
+    println!(
+        "| first page | p50, ms | p95, ms | max, ms | mean processor time, ms | find nothing | refused or incomplete |"
+    );
+    println!("|---|---|---|---|---|---|---|\n{}", rows.join("\n"));
     Ok(())
 }
 
-/// Calls `measure` with a client of a server that has indexed `snapshots`, symbols included.
+/// Calls `measure` with a server that has indexed `snapshots`, symbols included.
 fn with_server<T>(
     options: &Options,
     snapshots: &[&Snapshot],
-    measure: impl FnOnce(&Client) -> Result<T>,
+    measure: impl FnOnce(&Aeterna, &Client) -> Result<T>,
 ) -> Result<T> {
     let binary = aeterna::binary(options.aeterna.as_deref())?;
     let temporary = paths::cache()?.join("bench/questions-data");
@@ -171,7 +175,7 @@ fn with_server<T>(
         bail!("{} holds another version of {}; delete that folder", data.display(), stale.name);
     }
     section.done();
-    let measured = measure(&Client::new(server.address()))?;
+    let measured = measure(&server, &Client::new(server.address()))?;
     server.stop()?;
     if options.data.is_none() {
         fs::remove_dir_all(data)?;
