@@ -146,6 +146,24 @@ fn abbreviated_file_names_and_the_name_of_the_repository_count() {
 }
 
 #[test]
+fn files_with_the_same_terms_are_ranked_by_the_meaning_of_their_other_words() {
+    let (_folder, set) = indexed(&[
+        ("a.c", b"int check(void) { return pixel(colour, canvas, brush); }\n"),
+        ("b.c", b"int check(void) { return login(credential, secret, user); }\n"),
+        ("c.c", b"int check(void) { return evict(expired, stale, lru, ttl); }\n"),
+        ("d.c", b"int paint(void) { return pixel(colour, canvas, brush); }\n"),
+    ]);
+    for (text, expected) in [
+        ("how is the rendering of shapes checked", "a.c"),
+        ("how is a password checked", "b.c"),
+        ("how is the cache checked", "c.c"),
+    ] {
+        let found = ranked(&set, text);
+        assert_eq!((found[0].as_str(), found.len()), (expected, 3), "{text}");
+    }
+}
+
+#[test]
 fn the_passage_is_found_anywhere_in_a_large_file() {
     let filler = |from: u32| {
         (from..from + 6_000)

@@ -5,7 +5,7 @@ use crate::query::ParseOptions;
 use crate::query::question::{plain_words, question_text};
 use crate::search::compile::Linguist;
 
-/// How a query is to be searched.
+/// The kinds of search that a query allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Intent {
     /// Only exact matches make sense, or the query asks for them with `patterntype:`.
@@ -17,7 +17,7 @@ pub enum Intent {
     Question,
 }
 
-/// Returns how a query is to be searched. It compiles no pattern, and does not check the values of qualifiers.
+/// Classifies a query by its syntax alone: no pattern is compiled, and the values of qualifiers are not checked.
 ///
 /// ```
 /// use aeterna_index::search::{Intent, intent};

@@ -13,14 +13,14 @@ use crate::segment::symbols::folded_name;
 use crate::segment::tables::PATH_BLOCK;
 use crate::trigram::gram;
 
-/// What the index says about the terms in the visible documents of a segment that pass the filters.
+/// What the index says about the terms in one segment.
 pub(super) struct Lookup<'a> {
     pub(super) segment: &'a SegmentCandidates<'a>,
-    /// Those documents.
+    /// The documents that the caller may see and that pass the filters. Nothing else is counted.
     pub(super) scope: &'a Bits,
-    /// Number of their pieces in each unit.
+    /// For each unit, the number of its pieces that belong to the scope.
     pub(super) pieces: Vec<u32>,
-    /// Terms that each of their units may contain.
+    /// Terms whose trigrams are all in a unit; none for units outside the scope.
     pub(super) units: Vec<TermSet>,
     /// Number of pieces that may contain each term.
     pub(super) frequencies: Vec<u64>,
@@ -32,8 +32,7 @@ pub(super) struct Lookup<'a> {
     pub(super) defining: Vec<Bits>,
     /// Documents that define each name of the question.
     pub(super) named: Vec<Bits>,
-    /// Bytes read from lists.
-    pub(super) bytes: u64,
+    pub(super) posting_bytes: u64,
 }
 
 impl<'a> Lookup<'a> {
@@ -56,7 +55,7 @@ impl<'a> Lookup<'a> {
             in_folder: sets(question.terms.len()),
             defining: sets(question.terms.len()),
             named: sets(question.names.len()),
-            bytes: 0,
+            posting_bytes: 0,
         };
         lookup.read_contents(question)?;
         lookup.read_paths(question)?;
@@ -92,7 +91,7 @@ impl<'a> Lookup<'a> {
         for three in text.windows(3) {
             let mut listed = Bits::none(units.len());
             if let Some(place) = lists.find(gram(three[0], three[1], three[2]).number())? {
-                self.bytes += lists.read(place, &mut listed)? as u64;
+                self.posting_bytes += lists.read(place, &mut listed)? as u64;
             }
             units.and(&listed);
             if units.is_empty() {

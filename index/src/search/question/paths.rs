@@ -14,7 +14,6 @@ const LEGACY_FOLDERS: [&[u8]; 4] = [b"compat", b"_compat", b"legacy", b"deprecat
 /// Share of a name from which terms count as covering all of it.
 const WHOLE_NAME: f32 = 0.85;
 
-/// Returns the start of the file's name in a path.
 pub(super) fn name_start(path: &[u8]) -> usize {
     memchr::memrchr(b'/', path).map_or(0, |slash| slash + 1)
 }

@@ -13,13 +13,13 @@ use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::Piece;
 use crate::symbols::SymbolKind;
 
-/// Maximum number of pieces read of one document.
+/// Only this many pieces of a large document are read, so that it does not use up the budget.
 pub(super) const MAX_PIECES: usize = 6;
 
 /// What was found in a document. It does not depend on the weights of the terms, which are not final yet.
 pub(super) struct Reading {
     pub(super) candidate: Candidate,
-    /// Occurrences of terms, ascending.
+    /// Ascending and without overlaps.
     pub(super) occurrences: Vec<Occurrence>,
     /// Passages with occurrences, ascending.
     pub(super) passages: Vec<Passage>,
@@ -55,7 +55,7 @@ pub(super) enum Role {
     Other,
 }
 
-/// Terms of a piece that was read.
+/// A sample of how far trigram lists overstate the frequency of terms.
 pub(super) struct PieceTerms {
     /// Those that the trigram lists promised.
     pub(super) listed: TermSet,

@@ -14,7 +14,6 @@ const SHORTEST_INFIX: usize = 4;
 /// Minimum length of the common prefix of two related words, such as `resolve` and `resolution`.
 const SHORTEST_ROOT: usize = 5;
 
-/// A term in a text.
 #[derive(Clone, Copy)]
 pub(super) struct Occurrence {
     pub(super) start: u32,

@@ -22,7 +22,6 @@ const ADJACENT: u32 = 2;
 /// Approximate maximum length of the part of a passage that is shown, in bytes.
 const SHOWN: u32 = 700;
 
-/// A number for each term.
 type PerTerm = [f32; MAX_TERMS];
 
 /// Returns BM25's saturation of a frequency: 0 for none, 0.5 at `half`, and less than 1 for any.
@@ -84,15 +83,14 @@ pub(super) fn terms_of_repository(
 
 pub(super) struct Scorer<'a> {
     question: &'a Question,
-    /// Weights of the terms in text.
     weights: Vec<f32>,
-    /// Weights of the terms in paths. Rarity matters less there: the file `router.go` is the answer to a question about
+    /// Rarity matters less in paths than in text: the file `router.go` is the answer to a question about
     /// the router even if every file mentions it.
     path_weights: Vec<f32>,
 }
 
 impl<'a> Scorer<'a> {
-    /// Creates a scorer for a total number of pieces, and the number of those with each term.
+    /// `frequencies` says how many of the `pieces` have each term.
     pub(super) fn new(question: &'a Question, pieces: u64, frequencies: &[f32]) -> Self {
         let weights =
             |exponent| term_weights(question, pieces, frequencies.iter().copied(), exponent);

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use super::lookup::Lookup;
+use super::meaning;
 use super::read::{MAX_PIECES, Reading};
 use super::score::{Scorer, kind_signals, saturated, term_weights, terms_of_repository};
 use super::terms::{MAX_TERMS, Question, TermSet, members};
@@ -28,9 +29,8 @@ const LEVELS: usize = 256;
 /// Number of documents that a thread reads at a time.
 const BATCH: usize = 8;
 
-/// The documents to read.
 pub(crate) struct Shortlist {
-    /// The documents, in the order of their contents.
+    /// Best first, in an order that hidden repositories do not influence.
     entries: Vec<Entry>,
     /// Terms that each unit may contain, by segment.
     units: Vec<Vec<TermSet>>,
@@ -42,7 +42,6 @@ pub(crate) struct Shortlist {
     frequencies: Vec<u64>,
     /// Whether documents that may contain a term were left out.
     pub(crate) is_cut: bool,
-    /// Bytes read from trigram lists.
     pub(crate) posting_bytes: u64,
 }
 
@@ -76,7 +75,7 @@ impl SetWeights {
 }
 
 impl Shortlist {
-    /// Selects documents. Call it within [`Workers::run`].
+    /// Call it within [`Workers::run`].
     pub(crate) fn new(
         query: &Compiled,
         question: &Question,
@@ -106,7 +105,7 @@ impl Shortlist {
         let mut entries = workers.map(lookups.iter().collect(), 1, || (), estimate).concat();
         let estimated = entries.len();
         keep_best(&mut entries, segments);
-        let posting_bytes = all().map(|lookup| lookup.bytes).sum();
+        let posting_bytes = all().map(|lookup| lookup.posting_bytes).sum();
         let mut units = vec![Vec::new(); segments.len()];
         lookups.into_iter().for_each(|(number, lookup)| units[number] = lookup.units);
         let is_cut = is_cut || entries.len() < estimated;
@@ -123,17 +122,23 @@ impl Shortlist {
         question: &Question,
         running: Running,
     ) -> Result<Vec<Verified>, IndexError> {
-        let read = running.workers.map(
-            self.candidates().collect(),
+        // Neighbouring documents share units, so they are read in the order of their contents.
+        let mut places: Vec<(usize, Candidate)> = self.candidates().enumerate().collect();
+        places.sort_by_cached_key(|(_, Candidate { segment, document })| {
+            (*segment, running.segments[*segment as usize].blob_of(*document).first_piece)
+        });
+        let mut read = running.workers.map(
+            places,
             BATCH,
             || (running.verifier(0), Vec::new()),
-            |(verifier, buffer), candidate: Candidate| {
+            |(verifier, buffer), (place, candidate): (usize, Candidate)| {
                 let units = &self.units[candidate.segment as usize];
-                Reading::new(question, verifier, candidate, (units, &self.weights), buffer)
+                (place, Reading::new(question, verifier, candidate, (units, &self.weights), buffer))
             },
         );
+        read.sort_by_cached_key(|(place, _)| *place);
         let mut readings = Vec::with_capacity(read.len());
-        for reading in read {
+        for (_, reading) in read {
             match reading {
                 Ok(reading) => readings.extend(reading),
                 Err(Interrupted::Budget) => {}
@@ -144,7 +149,10 @@ impl Shortlist {
         let score = |(): &mut (), reading: Reading| {
             scorer.score(&running.segments[reading.candidate.segment as usize], &reading)
         };
-        Ok(running.workers.map(readings, BATCH, || (), score).into_iter().flatten().collect())
+        let scored = running.workers.map(readings, BATCH, || (), score);
+        let mut results: Vec<Verified> = scored.into_iter().flatten().collect();
+        meaning::raise_best(question, running, &mut results)?;
+        Ok(results)
     }
 
     /// Returns the number of pieces that contain each term. Trigram lists overstate it, by as much in the pieces that
@@ -185,8 +193,8 @@ fn lowest_level<'a>(
     (level, counts[..level].iter().any(|count| *count > 0))
 }
 
-/// Keeps the best entries that the budget allows, and sorts them by the place of their contents. Ties are decided
-/// regardless of the segment, since hidden repositories influence which segments are merged.
+/// Keeps the best entries that the budget allows, best first. Ties are decided regardless of the segment, since
+/// hidden repositories influence which segments are merged.
 fn keep_best(entries: &mut Vec<Entry>, segments: &[SegmentCandidates]) {
     let identity = |entry: &Entry| {
         let Candidate { segment, document } = entry.candidate;
@@ -206,10 +214,6 @@ fn keep_best(entries: &mut Vec<Entry>, segments: &[SegmentCandidates]) {
         bytes += entry.bytes;
         has_room
     });
-    entries.sort_by_cached_key(|Entry { candidate, .. }| {
-        let blob = segments[candidate.segment as usize].blob_of(candidate.document);
-        (candidate.segment, blob.first_piece)
-    });
 }
 
 /// Keeps the first `most` entries in an order, unsorted.
@@ -220,7 +224,7 @@ fn truncate(entries: &mut Vec<Entry>, most: usize, order: impl Fn(&Entry, &Entry
     }
 }
 
-/// Estimates the scores of the documents of one segment.
+/// Estimates scores in one segment from its [`Lookup`] alone.
 struct Estimator<'a> {
     question: &'a Question,
     lookup: &'a Lookup<'a>,

@@ -4,14 +4,15 @@ use std::fmt;
 
 use memchr::memmem::Finder;
 
+use super::embedding::Vector;
 use super::scan::is_boundary;
 use super::stem::stem_length;
 use super::weights::PARAMETERS;
 use crate::trigram::fold;
 
-/// Maximum number of terms. Later words of a question are ignored.
+/// Later words of a question are ignored. A [`TermSet`] needs a bit for each term.
 pub(super) const MAX_TERMS: usize = 24;
-/// Maximum number of names.
+/// Further names are only searched for as terms.
 const MAX_NAMES: usize = 8;
 /// Maximum length of a term, in bytes. Longer words are cut.
 const MAX_TERM_BYTES: usize = 64;
@@ -33,11 +34,11 @@ const GENERIC_STEMS: &str = "bas cod cor defin function get handl implement impl
 /// Terms as a set: one bit for each, by its index.
 pub(super) type TermSet = u32;
 
-/// A word of the question that is searched for.
+/// A word of the question, or a part of an identifier in it, that is no stop word.
 pub(super) struct Term {
     /// The word, with case folded.
     pub(super) word: String,
-    /// Length of its stem.
+    /// The stem is this many bytes from the start of the word.
     pub(super) stem: usize,
     /// Searcher for the first letters of the stem.
     pub(super) needle: Finder<'static>,
@@ -52,12 +53,11 @@ pub(super) struct Name {
     pub(super) weight: f32,
 }
 
-/// A question, prepared for searching.
-#[derive(Default)]
 pub(crate) struct Question {
     /// Terms with distinct stems, in the order of the question.
     pub(super) terms: Vec<Term>,
     pub(super) names: Vec<Name>,
+    pub(super) vector: Vector,
     /// Whether the question mentions these kinds of files, which otherwise rank lower.
     pub(super) wants_tests: bool,
     pub(super) wants_examples: bool,
@@ -90,7 +90,14 @@ impl Term {
 
 impl Question {
     pub(crate) fn new(text: &str) -> Self {
-        let mut question = Self::default();
+        let mut question = Self {
+            terms: Vec::new(),
+            names: Vec::new(),
+            vector: Vector::of(text.as_bytes()),
+            wants_tests: false,
+            wants_examples: false,
+            wants_documentation: false,
+        };
         let words: Vec<(&str, bool)> = identifiers(text).collect();
         let subjects = words.iter().filter(|(word, _)| !is_stop_word(word)).count();
         let is_one_name = text.split_whitespace().count() == 1;

@@ -11,7 +11,6 @@ macro_rules! signals {
         }
 
         impl Signals {
-            /// Returns the weighted sum.
             pub(super) fn score(&self) -> f32 {
                 let weights = Signals { $($name: $weight,)* };
                 0.0 $(+ weights.$name * self.$name)*
@@ -83,19 +82,19 @@ signals! {
     depth = -1.0;
     /// The file stands for its folder, like `mod.rs`.
     folder_file = -1.5;
-    /// The file is a C header.
+    /// The file is a C header, which declares what another file implements.
     header = -1.0;
-    /// The file is a test.
+    /// A test repeats the words of the code that it tests.
     test = -5.5;
     /// The file is an example, a benchmark or a mock.
     example = -3.0;
-    /// The file is documentation.
+    /// Prose has more of a question's words than the code that it describes.
     documentation = -5.5;
     /// The file is neither code nor documentation.
     data = -4.5;
-    /// The file is vendored.
+    /// A copy of another project's code is seldom what a question means.
     vendored = -4.0;
-    /// The file is generated.
+    /// The source of a generated file is the better answer.
     generated = -4.0;
     /// The file is kept for earlier versions.
     legacy = -1.0;
@@ -128,6 +127,10 @@ parameters! {
     qualifying_name = 0.2;
     /// Factor for a definition whose name differs in case.
     other_case = 0.5;
+    /// Weight of the cosine between the vectors of the question and of a file.
+    meaning = 16.0;
+    /// Share of that weight that is lost if the question is the name of a definition.
+    named_meaning = 0.7;
     /// Exponent of a term's rarity, for text.
     rarity = 0.85;
     /// Exponent of a term's rarity, for paths.

@@ -1,0 +1,65 @@
+//! Raises the scores of the best results by how similar their meaning is to that of the question.
+//!
+//! The vectors of files are not stored. Computing one takes longer than finding the terms, so only a few results get one.
+
+use super::embedding::{Vector, WordCounts};
+use super::terms::Question;
+use super::weights::PARAMETERS;
+use crate::IndexError;
+use crate::search::running::Running;
+use crate::search::verify::{Interrupted, Verified, Verifier};
+
+/// Number of results that are compared with the question.
+const COMPARED: usize = 30;
+/// Length of the beginning of a file that stands for all of it, in bytes.
+const BEGINNING: u32 = 4_000;
+/// The words of the path count once more for each this many bytes of text. More would drown a short text.
+const BYTES_PER_PATH: usize = 1_200;
+/// Number of results that a thread compares at a time.
+const BATCH: usize = 4;
+
+/// Raises the best scores. No score falls, so the other results stay behind. Of equal results, the first ones are taken.
+pub(super) fn raise_best(
+    question: &Question,
+    running: Running,
+    results: &mut [Verified],
+) -> Result<(), IndexError> {
+    let named = question.names.iter().map(|name| name.weight).fold(0.0, f32::max);
+    let weight = PARAMETERS.meaning * (1.0 - named * PARAMETERS.named_meaning);
+    let mut best: Vec<&mut Verified> = results.iter_mut().collect();
+    best.sort_by(|a, b| b.score.total_cmp(&a.score));
+    best.truncate(COMPARED);
+    best.sort_by_key(|result| (result.segment, result.document));
+    let raise = |(verifier, counts): &mut (Verifier, WordCounts), result: &mut Verified| {
+        match file_vector(verifier, counts, result) {
+            Ok(vector) => result.score += weight * question.vector.similarity(&vector).max(0.0),
+            Err(Interrupted::Budget) => {}
+            Err(Interrupted::Index(error)) => return Err(error),
+        }
+        Ok(())
+    };
+    let state = || (running.verifier(0), WordCounts::new());
+    running.workers.map(best, BATCH, state, raise).into_iter().collect()
+}
+
+fn file_vector(
+    verifier: &mut Verifier,
+    counts: &mut WordCounts,
+    result: &Verified,
+) -> Result<Vector, Interrupted> {
+    let segments = verifier.segments;
+    let segment = &segments[result.segment as usize];
+    let text = verifier.text(result.segment, &segment.blob_of(result.document), 0..BEGINNING)?;
+    let times = 1 + text.len() / BYTES_PER_PATH;
+    counts.add(folder_and_name(segment.view.path(result.document)), times as u16);
+    counts.add(&text, 1);
+    Ok(counts.take_vector())
+}
+
+/// Returns the last two parts of a path, without the extension.
+fn folder_and_name(path: &[u8]) -> &[u8] {
+    let mut slashes = memchr::memrchr_iter(b'/', path).map(|slash| slash + 1);
+    let (name, folder) = (slashes.next().unwrap_or(0), slashes.next().unwrap_or(0));
+    let dot = memchr::memrchr(b'.', &path[name..]).filter(|dot| *dot > 0);
+    &path[folder..dot.map_or(path.len(), |dot| name + dot)]
+}
