@@ -24,15 +24,15 @@ pub(super) fn raise_best(
     running: Running,
     results: &mut [Verified],
 ) -> Result<(), IndexError> {
-    let named = question.names.iter().map(|name| name.weight).fold(0.0, f32::max);
-    let weight = PARAMETERS.meaning * (1.0 - named * PARAMETERS.named_meaning);
     let mut best: Vec<&mut Verified> = results.iter_mut().collect();
     best.sort_by(|a, b| b.score.total_cmp(&a.score));
     best.truncate(COMPARED);
     best.sort_by_key(|result| (result.segment, result.document));
     let raise = |(verifier, counts): &mut (Verifier, WordCounts), result: &mut Verified| {
         match file_vector(verifier, counts, result) {
-            Ok(vector) => result.score += weight * question.vector.similarity(&vector).max(0.0),
+            Ok(vector) => {
+                result.score = combined(result.score, question.vector.similarity(&vector))
+            }
             Err(Interrupted::Budget) => {}
             Err(Interrupted::Index(error)) => return Err(error),
         }
@@ -40,6 +40,12 @@ pub(super) fn raise_best(
     };
     let state = || (running.verifier(0), WordCounts::new());
     running.workers.map(best, BATCH, state, raise).into_iter().collect()
+}
+
+/// High scores of terms are spread apart, so that meaning decides mostly where a question lacks the words of the code.
+fn combined(of_terms: f32, similarity: f32) -> f32 {
+    let strong = of_terms.max(0.0);
+    of_terms + strong * strong / PARAMETERS.strong_terms + PARAMETERS.meaning * similarity.max(0.0)
 }
 
 fn file_vector(

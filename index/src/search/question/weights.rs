@@ -1,6 +1,7 @@
 //! Weights and parameters of the ranking of questions. They were fitted only to the tuning half of the repositories of
 //! `cargo xtask bench questions`. That benchmark has little besides source code, so the weights for kinds of files were
-//! chosen on whole checkouts of the same repositories, and those of estimates by searching all of them at once.
+//! chosen on whole checkouts of the same repositories, and those of estimates by searching all of them at once. The
+//! weight of meaning was also fitted to questions that avoid the words of the code; see `index/embedding/README.md`.
 
 macro_rules! signals {
     ($($(#[doc = $doc:literal])+ $name:ident = $weight:literal;)*) => {
@@ -128,9 +129,9 @@ parameters! {
     /// Factor for a definition whose name differs in case.
     other_case = 0.5;
     /// Weight of the cosine between the vectors of the question and of a file.
-    meaning = 16.0;
-    /// Share of that weight that is lost if the question is the name of a definition.
-    named_meaning = 0.7;
+    meaning = 22.0;
+    /// Score of the signals that counts double beside that cosine.
+    strong_terms = 15.0;
     /// Exponent of a term's rarity, for text.
     rarity = 0.85;
     /// Exponent of a term's rarity, for paths.
