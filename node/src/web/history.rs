@@ -152,7 +152,7 @@ pub async fn origins(
     for part in lines {
         origins.push(match part.commit.and_then(|id| commits.get(&*id)) {
             Some(commit) => origin(name, commit, part.previous.as_ref()),
-            None => Html("?".to_owned()),
+            None => Html("   unknown".to_owned()),
         });
         origins.resize(part.last as usize, Html::default());
     }
