@@ -255,11 +255,12 @@ pub async fn change(
     let tenant = Resource::Tenant(&by.caller.tenant);
     by.check(&state.access, Action::AddRepository, &tenant, &object_of(&repository)).await?;
     let to = RepositoryChanges { name: request.name, branches: request.branches };
-    if let Some(object) = changed_object(&repository, &to) {
-        by.record(&state.access, Action::AddRepository, &object, true).await?;
-    }
+    let changed = changed_object(&repository, &to);
     let repositories = state.manager.for_caller(&by.caller);
     repositories.update_repository(repository.id, to, may_find(&state, &by.caller)).await?;
+    if let Some(object) = changed {
+        by.record(&state.access, Action::AddRepository, &object, true).await?;
+    }
     queued(&state, &by.caller, repository.id).await
 }
 

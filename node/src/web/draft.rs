@@ -50,6 +50,8 @@ impl Draft {
         let body = problem.body();
         let is_about = |field: &&str| {
             body.parameter.as_deref() == Some(*field)
+                // One code stands for all faults of a credential.
+                || (body.code == "invalid-credential" && body.detail.starts_with(&format!("the {field} ")))
                 || FIELDS_OF_CODES
                     .iter()
                     .any(|(name, codes)| name == field && codes.contains(&&*body.code))

@@ -36,7 +36,7 @@ fn a_wrong_value_is_marked_and_changes_are_named() {
     let reply = post("/r/owner/shop/-/set", "name=-a%2F..&branches=main");
     assert_wrong(&reply, "name", "name");
     assert_has(&reply, &["<details open>", "value=\"-a/..\"", "value=\"main\""]);
-    assert_wrong(&post("/r/owner/shop/-/set", "name=owner%2Fshop&branches=%5B"), "branches", "[");
+    assert_wrong(&post("/r/owner/shop/-/set", "name=owner%2Fshop&branches=-x"), "branches", "dash");
 
     let reply = post("/requests", &format!("url={url}&reason=+"));
     assert_wrong(&reply, "reason", "this value is empty");

@@ -103,7 +103,7 @@ fn files_are_shown_in_their_formats() {
     assert_has(
         &get(""),
         &[
-            "<p class=\"center\"><img src=\"/r/owner/shop/-/image/docs/logo.svg\" alt=\"Logo\" loading=\"lazy\" width=\"40\"></p>",
+            "<span class=\"box paragraph center\"><img src=\"/r/owner/shop/-/image/docs/logo.svg\" alt=\"Logo\" loading=\"lazy\" width=\"40\"></span>",
             "<h3 class=\"h1\" id=\"doc-shop--till\">Shop &amp; till",
             "<h4 class=\"h3\" id=\"doc-main\">",
             "<h4 class=\"h3\" id=\"doc-main-1\">",

@@ -12,10 +12,14 @@ const MAX_REFERENCE: usize = 33;
 
 const TAGS: &[&str] = &[
     "a",
+    "abbr",
     "b",
+    "big",
     "blockquote",
     "br",
+    "caption",
     "center",
+    "cite",
     "code",
     "dd",
     "del",
@@ -24,6 +28,8 @@ const TAGS: &[&str] = &[
     "dl",
     "dt",
     "em",
+    "figcaption",
+    "figure",
     "font",
     "h1",
     "h2",
@@ -37,10 +43,12 @@ const TAGS: &[&str] = &[
     "ins",
     "kbd",
     "li",
+    "mark",
     "ol",
     "p",
     "picture",
     "pre",
+    "q",
     "s",
     "samp",
     "small",
@@ -164,7 +172,10 @@ impl<'a> Tag<'a> {
             "div" | "center" => {
                 writer.open("span", &[("class", format!("box {class}").trim_end())])
             }
-            "font" | "picture" | "span" => writer.open("", &[]),
+            // A paragraph of Markdown within it would end a `p`.
+            "p" => writer.open("span", &[("class", format!("box paragraph {class}").trim_end())]),
+            "abbr" => writer.open("abbr", &[("title", &self.get("title").unwrap_or_default())]),
+            "big" | "font" | "picture" | "span" => writer.open("", &[]),
             "details" if self.get("open").is_some() => writer.open("details", &[("open", "")]),
             "pre" | "table" => writer.open(self.name, &[("tabindex", "0")]),
             "tt" => writer.open("code", &[]),

@@ -13,8 +13,10 @@ use crate::web::frame::Html;
 use crate::web::visitor::Visitor;
 use crate::web::{filters, links};
 
-/// Bytes of markup, which leave room for the entries of the folder.
-const MAX_README: usize = 70_000;
+/// Bytes of markup that a README shares with the entries of its folder.
+const MAX_README: usize = 80_000;
+/// Bytes of markup that it gets below a long list.
+const MIN_README: usize = 8_000;
 /// In order of preference.
 const NAMES: [&str; 7] = [
     "readme.md",
@@ -50,7 +52,9 @@ pub async fn readme(
         if folder.path.is_empty() || folder.path.ends_with(b"/") { b"" } else { b"/" };
     let location = Location { path: [&folder.path, slash, name.as_bytes()].concat(), ..folder };
     let link = location.link("file");
-    let (html, rest) = match render(visitor, location).await {
+    let listed: usize = entries.iter().map(|entry| 2 * entry.link.len() + entry.name.len()).sum();
+    let limit = MAX_README.saturating_sub(listed).max(MIN_README);
+    let (html, rest) = match render(visitor, location, limit).await {
         Ok((html, rest)) => (Ok(html), rest),
         Err(problem) => (Err(problem.detail().to_owned()), None),
     };
@@ -60,6 +64,7 @@ pub async fn readme(
 async fn render(
     visitor: &Visitor,
     mut location: Location,
+    limit: usize,
 ) -> Result<(Html, Option<String>), Problem> {
     let mut file = read(visitor, &location).await?;
     if file.kind == "symlink"
@@ -69,7 +74,7 @@ async fn render(
         location = target;
     }
     blocking::run(move || {
-        let mut writer = Writer::new(&location, MAX_README, 2);
+        let mut writer = Writer::new(&location, limit, 2);
         let next = match language(&location.path, &file.content) {
             "Markdown" if file.content.len() <= markdown::MAX_SOURCE => {
                 markdown::write_page(&file.content, 0, &mut writer)
