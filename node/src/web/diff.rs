@@ -29,6 +29,8 @@ const ENTRY_MARKUP_BYTES: usize = 70;
 const MIN_ROOM_BYTES: usize = 4_000;
 const FILES_OF_PAGE: usize = 50;
 const LISTED_FILES: usize = 200;
+/// Number of listed files before the first one of a page.
+const LISTED_BEFORE: usize = 40;
 /// Time after which the remaining files get simpler colours.
 const COLOUR_DEADLINE: Duration = Duration::from_millis(600);
 
@@ -99,15 +101,13 @@ pub async fn page(
         true => format!("#f{number}"),
         false => format!("{}#f{number}", links::page_of(first, Some(&number.to_string()))),
     };
+    let first_listed = offset.saturating_sub(LISTED_BEFORE);
     let names: Option<Diff> = match diff.files.len() < diff.file_count {
-        true => Some(visitor.get(&asked("names", offset, LISTED_FILES)).await?),
+        true => Some(visitor.get(&asked("names", first_listed, LISTED_FILES)).await?),
         false => None,
     };
-    let list = match &names {
-        Some(names) => list(&names.files, offset, link),
-        None => list(&diff.files, 0, link),
-    };
-    let after_list = list.len() + if names.is_some() { offset } else { 0 };
+    let list = list(&names.as_ref().unwrap_or(&diff).files, first_listed, link);
+    let after_list = first_listed + list.len();
     let next = next.map(|(file, line)| format!("{file}.{line}"));
     let total = |count: fn(&ShownFile) -> usize| files.iter().map(count).sum::<usize>();
     let unit = if diff.file_count == 1 { "changed file" } else { "changed files" };
