@@ -32,7 +32,10 @@ use crate::http::problem::Problem;
 
 /// Maximum size of a file that is shown as a page.
 const MAX_SHOWN: usize = 8 << 20;
-/// Time limit for highlighting; after it, the file is shown without colours.
+/// Maximum size of a file that is parsed for its colours. Larger ones get those of the lexer, which
+/// is many times faster.
+const MAX_PARSED: usize = 64 << 10;
+/// Time limit for parsing; after it, the file gets the colours of the lexer.
 const COLOUR_DEADLINE: Duration = Duration::from_millis(400);
 /// Entries of a folder per page.
 const PAGE_ENTRIES: usize = 500;
@@ -335,12 +338,12 @@ async fn file(
         about.push(file.kind.clone());
     }
     let scope = Scope::new(&repository, revision);
-    let (matches, upstream) = tokio::join!(
+    let (tree, matches, upstream) = tokio::join!(
+        tree::beside(visitor, name, path, revision, false),
         matches::find(visitor, &scope, path, &file, query),
         upstream::of(visitor, &repository, &file.commit, path),
     );
     let marks = matches.as_ref().map(|matches| matches.marks.clone()).unwrap_or_default();
-    let tree = tree::beside(visitor, name, path, revision, false).await;
     let origins = match preview.shows_source() {
         true if with_origins => origins(visitor, name, path, revision).await?,
         _ => Vec::new(),
@@ -386,7 +389,8 @@ async fn render_file(
     let text = Arc::new(text);
     let shared = Arc::clone(&text);
     let outline = spawn_blocking(move || outline::of(language, &shared));
-    let (shared, stop) = (Arc::clone(&text), Arc::new(AtomicUsize::new(0)));
+    let is_long = text.len() > MAX_PARSED;
+    let (shared, stop) = (Arc::clone(&text), Arc::new(AtomicUsize::new(usize::from(is_long))));
     let stopped = Arc::clone(&stop);
     let name = language.map_or("", Language::name);
     let coloured = spawn_blocking(move || colours(name, &shared, &stopped));
@@ -402,7 +406,7 @@ async fn render_file(
     Ok((Some(code), outline.await.unwrap_or_default()))
 }
 
-/// Waits for the highlighting. If it takes too long or fails, the text gets no colours.
+/// Waits for the highlighting. If it fails, the text gets no colours.
 async fn colours_or_none(mut coloured: JoinHandle<Styles>, stop: &AtomicUsize) -> Styles {
     tokio::select! {
         styles = &mut coloured => return styles.unwrap_or_default(),

@@ -1,9 +1,5 @@
 //! The matches of a query in the file that a page shows.
 
-use std::time::Duration;
-
-use tokio::time::timeout;
-
 use super::code::Mark;
 use super::query::Narrowed;
 use super::scope::{self, Scope};
@@ -12,8 +8,6 @@ use super::{links, text};
 use crate::api::repos::File;
 use crate::api::search::{Count, Position, Range, Relation, SearchResult};
 
-/// Time limit for the search; after it, the file is shown without marks.
-const DEADLINE: Duration = Duration::from_secs(20);
 /// Maximum number of results; a search for symbols has one for each definition.
 const MAX_RESULTS: u64 = 200;
 
@@ -49,7 +43,7 @@ pub async fn find(
     let narrowed = Narrowed::new(query).with(&format!("{} {}", scope.filter(), scope::file(path)));
     let search = scope::search(visitor, narrowed, MAX_RESULTS, Some(0));
     // The page of results, which the summary links to, explains a failure.
-    let Ok(Ok(answer)) = timeout(DEADLINE, search).await else {
+    let Ok(answer) = search.await else {
         return Some(none("The search failed"));
     };
     let results = answer.results.iter().chain(&answer.related);

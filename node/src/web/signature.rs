@@ -1,10 +1,8 @@
 //! Cuts the signature of a definition, and the line of a use, out of a search result.
 
-use std::sync::atomic::AtomicUsize;
-
 use super::code::{Code, Mark};
 use super::frame::Html;
-use super::highlight::{self, Style, Styles};
+use super::highlight::{Style, snippet_colours};
 
 /// Lines above and below a definition in which its comment and its parameters are looked for.
 pub const CONTEXT: u64 = 8;
@@ -14,10 +12,6 @@ const MAX_LINE: usize = 160;
 const MAX_BEFORE: usize = 32;
 /// The starts of comments and annotations above a definition.
 const PREAMBLES: &[&str] = &["//", "/*", "* ", "*/", "# ", "#[", "-- ", ";;", "@"];
-
-fn colours(language: &str, text: &[u8]) -> Styles {
-    highlight::colours(language, text, &AtomicUsize::new(0))
-}
 
 /// Renders the definition in line `at` (0-based) of a text: its comment, and its lines up to the end
 /// of the parameters.
@@ -48,7 +42,7 @@ pub fn of(text: &str, at: usize, language: &str) -> Html {
     let (mut html, comment) = (Html::default(), comment.as_bytes());
     let styles = vec![(0..comment.len(), Style::Comment)];
     Code { text: comment, styles: &styles, marks: &[] }.write(0..comment.len(), &mut html);
-    Code { text: code, styles: &colours(language, code), marks: &[] }
+    Code { text: code, styles: &snippet_colours(language, code), marks: &[] }
         .write(0..code.len(), &mut html);
     html
 }
@@ -66,7 +60,8 @@ pub fn line(line: &str, name: &str, language: &str) -> Html {
     let end = line.floor_char_boundary(start + MAX_LINE);
     let mut html = Html(if start > 0 { "…" } else { "" }.to_owned());
     let text = line.as_bytes();
-    Code { text, styles: &colours(language, text), marks: &marks }.write(start..end, &mut html);
+    Code { text, styles: &snippet_colours(language, text), marks: &marks }
+        .write(start..end, &mut html);
     html.0.push_str(if end < line.len() { "…" } else { "" });
     html
 }

@@ -130,7 +130,7 @@ fn files_and_branches_are_found(server: &Server) {
     let first = found("t");
     assert_in_order(first.split("</li>").next().unwrap(), &["/file/other/total.py"]);
     assert_in_order(&first, &["More files match"]);
-    for odd in ["\"><b>", "/[\\", "a) OR (b", &"é".repeat(900)] {
+    for odd in ["\"><b>", "/[\\", "z) OR (z", &"é".repeat(900)] {
         let nothing = found(odd);
         assert!(nothing.contains("No indexed file") && !nothing.contains("<b>"), "{nothing}");
     }
