@@ -176,7 +176,7 @@ const journeys = {
     await page.waitForSelector('.number[href$="#L7"]');
     assert.deepEqual(await numbers(), ['1', '2', '3', '4', '5', '6', '7']);
 
-    await page.dblclick('.hit mark');
+    await page.dblclick('.lines mark');
     await page.clock.runFor(5_000);
     assert.equal(await page.evaluate(() => getSelection().toString().trim()), 'needle');
     await page.click('.lines code:has-text("often") >> nth=1');

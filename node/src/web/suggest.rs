@@ -249,7 +249,14 @@ impl Names<'_> {
     }
 
     async fn definitions(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
-        let results = self.results(&format!("type:symbol {}", filter("sym", name)), name).await?;
+        let query = format!("type:symbol {}", filter("sym", name));
+        let (mut results, typed) = (self.results(&query, name).await?, name.to_lowercase());
+        // The whole name comes first, then names that start with it.
+        results.sort_by_cached_key(|result| {
+            let found = result.symbol.as_ref().map(|symbol| symbol.name.to_lowercase());
+            let found = found.unwrap_or_default();
+            (found != typed, !found.starts_with(&typed))
+        });
         let mut known = BTreeSet::new();
         let suggestion = |result: &SearchResult| {
             let symbol = result.symbol.as_ref().filter(|one| known.insert(one.name.clone()))?;

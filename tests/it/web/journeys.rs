@@ -120,7 +120,7 @@ fn pages_have_no_barriers() {
         "/search?q=needle+lang:rustt",
         "/search?q=nothing+like+it",
         "/search?q=needle+cart+lunch",
-        "/search?q=is+the+needle+first+in+a+line",
+        "/search?q=needle+in+the+first+line",
         "/search?q=needle+lang:rust+case:yes+select:repo",
         "/repositories",
         "/credentials",

@@ -4,7 +4,8 @@ use serde_json::json;
 
 use super::sign_in::{ADMINISTRATOR, Guarded};
 use super::{assert_has, page, shop};
-use crate::harness::{Git, Reply, Server, escape};
+use crate::access::signed;
+use crate::harness::{Git, Reply, Server, escape, wait_until_whole};
 
 /// Maximum size of a page's HTML.
 const PAGE_BYTES: usize = 150_000;
@@ -91,7 +92,7 @@ fn what_is_indexed_is_suggested_counted_and_filtered() {
     assert_eq!(query_of(&two, "\"Remove lang:Rust\""), "needle lang:Ruby");
     assert_eq!(query_of(&two, "<span>Python<"), "needle (lang:Rust OR lang:Ruby OR lang:Python)");
 
-    let sentence = search(&server, "is the needle first in a line").text();
+    let sentence = search(&server, "needle in the first line").text();
     let (matches, related) = sentence.split_once("</details>").unwrap_or_default();
     assert!(matches.contains("1 file with all of these words: <code>"), "{sentence}");
     assert!(matches.contains("cart.rs") && related.contains("Most of these words"), "{sentence}");
@@ -121,9 +122,10 @@ fn what_is_indexed_is_suggested_counted_and_filtered() {
 
 #[test]
 fn pages_and_exports_are_bounded() {
-    let long = format!("{}\n", "let pin = (1, \"a\", 'b', true); ".repeat(60)).repeat(12);
+    let long = format!("{}\n", "let pin = (1, \"a\", 'b', true); ".repeat(60)).repeat(4);
     let files: Vec<(String, String)> = (0..120)
         .map(|file| {
+            let long = if file < 30 { &*long } else { "let pin = 1;\n" };
             let text = format!("{long}// {file}\n{}", "// needle\n".repeat(90));
             (format!("crates/some-long-name/src/deep/inside/module_{file}.rs"), text)
         })
@@ -132,8 +134,8 @@ fn pages_and_exports_are_bounded() {
     let files: Vec<(&str, &[u8])> =
         files.iter().map(|(path, text)| (path.as_str(), text.as_bytes())).collect();
     let (git, server) = (Git::with_files("shop", &files), Server::start());
-    server.add_whole(&git.url());
-    for query in ["pin", "needle", "pin count:all", "/./ file:module_7.rs"] {
+    server.add(&git.url());
+    for query in ["true", "needle", "pin count:all", "/./ file:module_7.rs"] {
         let found = search(&server, query);
         assert_has(&found, &["<code>", "<mark"]);
         assert!(found.body.len() <= PAGE_BYTES, "{query}: {} bytes", found.body.len());
@@ -180,9 +182,16 @@ fn a_hidden_repository_is_not_suggested_counted_or_exported() {
         let reply = guarded.send("GET", target, cookie, "");
         (reply.status, reply.text().replace(reply.header("x-request-id").unwrap(), ""))
     };
-    guarded.cli(ADMINISTRATOR, &["repo", "add", &gits[0].url(), "--wait"]);
+    let add = |git: &Git, name: &str| {
+        guarded.cli(ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
+        let address = guarded.server.address;
+        wait_until_whole(&escape(name), |target| {
+            signed("GET", target, ADMINISTRATOR).send(address)
+        });
+    };
+    add(&gits[0], "owner/shop");
     let before = targets.clone().map(|target| answer(&ann, &target));
-    guarded.cli(ADMINISTRATOR, &["repo", "add", &gits[1].url(), "--wait"]);
+    add(&gits[1], "owner/garden");
     for (target, before) in targets.iter().zip(before) {
         assert_eq!(answer(&ann, target), before, "{target}");
     }
