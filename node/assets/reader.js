@@ -575,7 +575,8 @@ for (const [key, title] of keys) {
 
 addEventListener('keydown', (event) => {
   const found = keys.find(([key]) => key === event.key);
-  if (!found || isModified(event) || event.target.closest?.('input, textarea, select, dialog')) return;
+  // A field keeps the focus for a moment after its dialog has closed.
+  if (!found || isModified(event) || event.target.closest?.('input, textarea, select, dialog')?.checkVisibility()) return;
   event.preventDefault();
   found[2]();
 });
