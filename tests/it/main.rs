@@ -13,7 +13,6 @@ mod cli;
 mod clients;
 mod cluster;
 mod commands;
-mod commits;
 mod concurrency;
 mod conditions;
 mod configuration;

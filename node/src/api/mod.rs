@@ -3,7 +3,6 @@
 
 pub mod access;
 pub mod cluster;
-pub mod commits;
 pub mod connections;
 pub mod credentials;
 mod decoded;

@@ -1,3 +1,5 @@
 //! The colours of source code on pages.
 
-pub use aeterna_syntax::highlight::{Style, Styles, colours, snippet_colours};
+#[cfg(test)]
+pub use aeterna_syntax::highlight::languages;
+pub use aeterna_syntax::highlight::{Style, Styles, colours};
