@@ -46,7 +46,6 @@ enum Kind {
     Text,
     /// An integer within these bounds.
     Number(u64, u64),
-    /// One of these words.
     Choice(&'static [&'static str]),
 }
 
