@@ -72,14 +72,20 @@ pub enum ManagerError {
     Archived { name: String },
     #[error("there is no cold storage for archives; the log of the start says why")]
     NoColdStorage,
-    /// The revision is neither an indexed branch or tag nor the commit of one.
-    #[error("{revision:?} of {repository} is not indexed; indexed are {indexed}")]
+    /// The revision is neither an indexed branch or tag nor in the history of one.
+    #[error("{revision:?} is not in the indexed history of {repository}; indexed are {indexed}")]
     RevisionNotIndexed {
         repository: String,
         revision: String,
         /// Some of the indexed revisions.
         indexed: String,
     },
+    #[error("the ids of several commits begin with {revision}; give more digits")]
+    AmbiguousRevision { revision: String },
+    #[error("the history of {name} is still being searched for this commit; try again")]
+    HistoryPending { name: String },
+    #[error("too many commits lie between the revisions to list them; choose closer ones")]
+    TooManyCommits,
     #[error("{path:?} leads out of the repository; give a path from its root, such as src/main.rs")]
     PathOutsideRepository { path: String },
     #[error("{path:?} does not exist in {repository} at {revision}")]
@@ -144,6 +150,9 @@ impl ManagerError {
             Self::Archived { .. } => "repository-archived",
             Self::NoColdStorage => "no-cold-storage",
             Self::RevisionNotIndexed { .. } => "revision-not-indexed",
+            Self::AmbiguousRevision { .. } => "ambiguous-revision",
+            Self::HistoryPending { .. } => "history-pending",
+            Self::TooManyCommits => "too-many-commits",
             Self::PathOutsideRepository { .. } => "path-outside-repository",
             Self::PathNotFound { .. } => "path-not-found",
             Self::NotAFile { .. } => "not-a-file",

@@ -13,7 +13,7 @@ use crate::symbols::rules::{Rule, Table};
 pub(crate) struct Grammar {
     /// Linguist's names of the languages that the grammar parses, the main one first.
     pub(crate) languages: &'static [&'static str],
-    /// Further languages, which get definitions but no colours.
+    /// Further languages, which get definitions, but their colours from the lexer.
     pub(crate) dialects: &'static [&'static str],
     pub(crate) parser: LanguageFn,
     pub(crate) strategy: Strategy,
@@ -21,7 +21,7 @@ pub(crate) struct Grammar {
     pub(crate) rules: &'static [&'static [Rule]],
     /// Patterns for the parts of a file that the grammar cannot parse.
     pub(crate) fallback: &'static Syntax,
-    /// Queries for syntax highlighting. Without any, the language has no colours.
+    /// Queries for syntax highlighting. Without any, the lexer colours the language.
     pub(crate) highlights: &'static [&'static str],
     pub(crate) cache: Cache,
 }

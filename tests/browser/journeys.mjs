@@ -22,16 +22,32 @@ async function openSearch(page) {
   await page.waitForFunction(() => document.activeElement?.id === 'q');
 }
 
+/** Returns the barriers that axe finds in the page as it is. */
+async function barriersOf(page) {
+  // What the policy of the pages forbids to others.
+  await page.evaluate(await readFile(require.resolve('axe-core/axe.min.js'), 'utf8'));
+  const { violations } = await page.evaluate(() => globalThis.axe.run());
+  return violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).slice(0, 3).join(' ')}`);
+}
+
+/** Stops the page's timers; `page.clock.runFor` moves them on. */
+async function stopClock(page) {
+  await page.clock.install({ time: 0 });
+  await page.clock.pauseAt('2030-01-01');
+}
+
 const journeys = {
   /** Types a query, opens a result by keys, and comes back to the same place. */
   async search(page) {
     await openSearch(page);
     await page.keyboard.type('needle', TYPING);
     await page.waitForURL('**/search?q=needle');
+    await page.keyboard.press('Enter');
     // Counts follow, and one of them narrows the query.
     await page.waitForSelector('#total:has-text("31 files in")');
     await page.click('#facets a:has-text("Rust")');
     await page.waitForURL('**/search?q=needle%20lang%3ARust');
+    await page.waitForSelector('#facets a[aria-current]');
     await page.locator('.hit').last().scrollIntoViewIfNeeded();
     await page.evaluate(() => document.activeElement.blur());
     await page.keyboard.press('j');
@@ -72,7 +88,7 @@ const journeys = {
   async completion(page) {
     await openSearch(page);
     await page.keyboard.type('needle la', TYPING);
-    await page.waitForSelector('#suggestions li');
+    await page.waitForSelector('#suggestions li:first-child:has-text("lang:")');
     await page.keyboard.press('Tab');
     await page.keyboard.type('pyth', TYPING);
     await page.waitForSelector('#suggestions li:has-text("lang:Python")');
@@ -80,6 +96,116 @@ const journeys = {
     await page.keyboard.press('Enter');
     assert.equal(await page.inputValue('#q'), 'needle lang:Python ');
     await page.waitForSelector('.hit:has-text(".py")');
+  },
+
+  /** Half-typed queries, Enter, colours, suggestions and recent searches. */
+  async typing(page) {
+    const [focus, steps] = [() => page.evaluate(() => document.activeElement.id), () => page.evaluate(() => history.length)];
+    const searches = [];
+    page.on('request', (request) => {
+      if (request.isNavigationRequest() || request.url().includes('part=results')) searches.push(request.url());
+    });
+    /** Changes the query, and lets less than a pause pass after its answer. */
+    const type = async (query) => {
+      const answer = page.waitForResponse((response) => response.url().endsWith(`part=results&q=${encodeURIComponent(query)}`));
+      await page.fill('#q', query);
+      await page.clock.runFor(100);
+      await (await answer).finished();
+      await page.clock.runFor(100);
+    };
+    await stopClock(page);
+    await openSearch(page);
+    await type('needle lang:python');
+    await page.waitForSelector('.hit:has-text("till.py")');
+    assert.deepEqual(await page.locator('#colours .f').allTextContents(), ['lang:']);
+
+    await type('needle lang:pyth');
+    await page.waitForSelector('#suggestions li:has-text("lang:Python")');
+    await page.clock.runFor(5_000);
+    assert.equal(await page.locator('.hit').count(), 1, 'the results stay while a value is chosen');
+    await type('needle /(/');
+    assert.equal(await page.locator('.hit').count(), 1, 'the results stay until typing pauses');
+    await page.clock.runFor(5_000);
+    await page.waitForSelector('.notice.bad');
+
+    await type('often');
+    await page.waitForSelector('.hit');
+    const before = [searches.length, await steps(), 'q'];
+    await page.keyboard.press('Enter');
+    await page.clock.resume();
+    await page.waitForSelector('#facets:not([aria-busy]) .total');
+    assert.deepEqual([searches.length, await steps(), await focus()], before);
+
+    // The next query is a step of its own.
+    await page.fill('#q', 'needle_17');
+    await page.waitForSelector('.hit:has-text("m17.rs") mark.def');
+    assert.equal(await steps(), before[1] + 1);
+    await page.waitForSelector('#suggestions li:has-text("Definition")');
+    assert.deepEqual(await barriersOf(page), []);
+    await page.keyboard.press('ArrowDown');
+    await page.keyboard.press('Enter');
+    await page.waitForURL(/file\/src\/m17\.rs.*#L1$/);
+
+    await openSearch(page);
+    await page.waitForSelector('#recent a');
+    assert.deepEqual(await page.locator('#recent a').allTextContents(), ['needle_17', 'often']);
+    await page.keyboard.press('ArrowDown');
+    await page.click('#suggestions li:has-text("often")');
+    await page.waitForSelector('.hit mark:text-is("often")');
+
+    // A failure is explained, as text, and Enter tries again.
+    const problem = { status: 503, contentType: 'application/problem+json', body: '{"detail":"<b>busy</b>"}' };
+    await page.route(/part=results&q=till$/, (route) => route.fulfill(problem), { times: 1 });
+    await page.fill('#q', 'till');
+    await page.waitForSelector('.notice.bad:has-text("<b>busy</b>")');
+    await page.keyboard.press('Enter');
+    await page.waitForSelector('.hit:has-text("till.py")');
+
+    await openSearch(page);
+    await page.click('#recent button');
+    await page.waitForSelector('#recent', { state: 'hidden' });
+  },
+
+  /** More lines, selecting a word, filters in their drawer, and the export. */
+  async results(page) {
+    await stopClock(page);
+    await page.goto(`${url}/search?q=content:needle+file:till`);
+    const numbers = () => page.locator('.hit > .lines .number').allTextContents();
+    assert.deepEqual(await numbers(), ['1', '2']);
+    await page.click('.expand');
+    await page.waitForSelector('.number[href$="#L7"]');
+    assert.deepEqual(await numbers(), ['1', '2', '3', '4', '5', '6', '7']);
+
+    await page.dblclick('.lines mark');
+    await page.clock.runFor(5_000);
+    assert.equal(await page.evaluate(() => getSelection().toString().trim()), 'needle');
+    await page.click('.lines code:has-text("often") >> nth=1');
+    await page.clock.resume();
+    await page.waitForURL(/till\.py.*#L6$/);
+
+    await page.setViewportSize(PHONE);
+    await page.goto(`${url}/search?q=needle`);
+    assert.equal(await page.isVisible('#facets'), false);
+    await page.click('button:has-text("Filters")');
+    await page.focus('#facets a:has-text("Python")');
+    await page.keyboard.press('Enter');
+    await page.waitForSelector('#facets a[aria-current]:focus:has-text("Python")');
+    await page.click('#facets a:has-text("Rust")');
+    await page.waitForSelector('#facets a[aria-current]:has-text("Rust")');
+    assert.equal(await page.inputValue('#q'), 'needle (lang:Python OR lang:Rust)');
+    assert.deepEqual(await barriersOf(page), []);
+    await page.keyboard.press('Escape');
+    await page.waitForSelector('#facets', { state: 'hidden' });
+
+    await page.setViewportSize(DESKTOP);
+    await page.goto(`${url}/search?q=needle`);
+    await page.click('a[title="Exclude Rust"]');
+    await page.waitForSelector('#total:has-text("1 file in")');
+    assert.equal(await page.inputValue('#q'), 'needle -lang:Rust');
+    const [download] = await Promise.all([page.waitForEvent('download'), page.click('a:has-text("Export CSV")')]);
+    assert.match(await readFile(await download.path(), 'utf8'), /"url"\r\n"owner\/shop","till.py",[^\n]*\n$/);
+    await page.goBack();
+    await page.waitForSelector('#total:has-text("31 files in")');
   },
 
   /** All matches of a file appear where it stands. */
@@ -96,8 +222,8 @@ const journeys = {
   async file(page) {
     await page.goto(`${url}${values[0]}#L2-L3`);
     await page.waitForFunction(() => document.querySelectorAll('.numbers a.on').length === 2);
-    await page.dblclick('.text .f >> nth=0');
-    await page.click('#names a:has-text("Definitions")');
+    await page.click('.text .f >> nth=0');
+    await page.click('#panel a:has-text("All definitions")');
     await page.waitForSelector('.hit mark.def');
   },
 
@@ -132,7 +258,6 @@ const journeys = {
 
   /** No page has barriers that axe finds, in either colour scheme, or is wider than a phone. */
   async barriers(page) {
-    const axe = await readFile(require.resolve('axe-core/axe.min.js'), 'utf8');
     const found = [];
     const token = values.find((value) => !value.startsWith('/'));
     if (token) {
@@ -146,12 +271,7 @@ const journeys = {
         await page.emulateMedia({ colorScheme });
         await page.setViewportSize(colorScheme === 'light' ? DESKTOP : PHONE);
         await page.goto(`${url}${path}`);
-        // What the policy of the pages forbids to others.
-        await page.evaluate(axe);
-        const { violations } = await page.evaluate(() => globalThis.axe.run());
-        for (const { id, nodes } of violations) {
-          found.push(`${path} (${colorScheme}): ${id}: ${nodes.map((node) => node.html).slice(0, 3).join(' ')}`);
-        }
+        found.push(...(await barriersOf(page)).map((barrier) => `${path} (${colorScheme}): ${barrier}`));
         const wide = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
         if (wide > 0) found.push(`${path} is ${wide} pixels wider than the window`);
       }

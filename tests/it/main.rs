@@ -13,6 +13,7 @@ mod cli;
 mod clients;
 mod cluster;
 mod commands;
+mod commits;
 mod concurrency;
 mod conditions;
 mod configuration;

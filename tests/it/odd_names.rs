@@ -21,12 +21,14 @@ fn pages_mark_characters_that_change_the_order_of_others() {
         format!("/r/owner/odd/-/file/{folder}/{folder}"),
         format!("/r/owner/odd/-/blame/{folder}/{folder}"),
         format!("/r/owner/odd/-/history/{folder}/{folder}"),
+        "/r/owner/odd/-/commit/HEAD".to_owned(),
         "/search?q=text".to_owned(),
     ] {
         let reply = server.get(&page);
         assert_eq!(reply.status, 200, "{page}: {}", reply.text());
         // Copying gives the unchanged path.
         let text = reply.text().replace(&format!("data-copy=\"{name}/{name}\""), "");
+        let text = text.replace(&format!("data-copy=\"{name}\""), "");
         assert!(text.contains(">U+202E</span>gpj.exe"), "{page}: {text}");
         assert!(!text.contains(OVERRIDE), "{page}: {text}");
     }

@@ -280,7 +280,8 @@ fn pages_show_related_results_and_prefer_the_phrase() {
     assert!(page(QUESTION).contains("No exact match was found"));
 
     let phrase = page("return nil, ErrGone");
-    assert!(phrase.contains("lease.go?rev=main#L2") && !phrase.contains("#L6"), "{phrase}");
+    let link = "lease.go?rev=main&#38;q=%22return%20nil%2C%20ErrGone%22#L2";
+    assert!(phrase.contains(link) && !phrase.contains("#L6"), "{phrase}");
     assert!(!phrase.contains("apart.go") && phrase.contains("data-documents=\"1 file\""));
     let apart = "/search?q=return%20AND%20nil%2C%20AND%20ErrGone";
     assert!(phrase.contains(&format!("<a href=\"{apart}\">2 files</a>")), "{phrase}");

@@ -1,7 +1,12 @@
 //! Tests of the web UI: pages without JavaScript here, and journeys in a real browser in a submodule.
 
 mod base_path;
+mod commits;
+mod forms;
 mod journeys;
+mod previews;
+mod reader;
+mod results;
 mod sign_in;
 
 use crate::harness::{Cluster, Git, Reply, Request, Server, ServerOptions, escape};
@@ -57,7 +62,7 @@ fn results_are_marked_counted_and_linked() {
         &[
             "value=\"needle\"",
             "3 files in ",
-            "/r/owner/shop/-/file/src/cart.rs?rev=main#L2\"",
+            "/r/owner/shop/-/file/src/cart.rs?rev=main&#38;q=needle#L2\"",
             "<mark class=\"def\">needle</mark>",
             // Counts are links that narrow the query.
             "href=\"/search?q=needle%20lang%3APython\"",
@@ -149,7 +154,7 @@ fn a_file_is_shown_whole() {
             "href=\"/r/owner/shop/-/tree/a/b?rev=main\"",
         ],
     );
-    assert_has(&file("file", "picture.png"), &["This file is binary."]);
+    assert_has(&file("file", "picture.png"), &["/-/image/a/picture.png?rev=main"]);
     assert_has(&file("file", "latin.txt"), &["café crème", "windows-1252"]);
     let raw = file("raw", "page.html");
     assert_eq!(raw.header("content-type"), Some("text/plain; charset=utf-8"));

@@ -1,11 +1,13 @@
 //! The commits that a file comes from.
 
-use aeterna_repo::git::{Blame, CommitSummary, FileLog};
+use std::collections::HashSet;
+
+use aeterna_repo::git::{CommitSummary, LineOrigins, PathCommit, PathLog};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use utoipa::ToSchema;
 
-use super::time_of;
+use super::{text_of, time_of};
 
 /// A commit.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -19,18 +21,51 @@ pub struct Commit {
     pub committed_at: String,
     /// The first line of its message.
     pub summary: String,
+    /// The file in this commit; only in the history of a file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<FileInCommit>,
+}
+
+/// A file or folder in a commit that changed it.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FileInCommit {
+    /// Its path in this commit.
+    pub path: String,
+    /// The path's bytes, only where they are not UTF-8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub path_base64: Option<String>,
+    /// Its former path, if the commit renamed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renamed_from: Option<String>,
+    /// Whether the commit deleted it.
+    pub deleted: bool,
+    /// Whether it is a folder in this commit.
+    pub folder: bool,
+}
+
+pub fn commit_time(seconds: i64) -> String {
+    // A commit can name a year that no calendar has.
+    time_of(OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH))
 }
 
 impl From<CommitSummary> for Commit {
-    fn from(commit: CommitSummary) -> Self {
-        let time = OffsetDateTime::from_unix_timestamp(commit.seconds);
-        Self {
-            id: commit.id,
-            author: commit.author,
-            // A commit can name a year that no calendar has.
-            committed_at: time_of(time.unwrap_or(OffsetDateTime::UNIX_EPOCH)),
-            summary: commit.summary,
-        }
+    fn from(CommitSummary { id, author, seconds, summary }: CommitSummary) -> Self {
+        Self { id, author, committed_at: commit_time(seconds), summary, file: None }
+    }
+}
+
+impl From<PathCommit> for Commit {
+    fn from(change: PathCommit) -> Self {
+        let (path, path_base64) = text_of(change.path);
+        let file = FileInCommit {
+            path,
+            path_base64,
+            renamed_from: change.renamed_from.map(|path| text_of(path).0),
+            deleted: change.is_deleted,
+            folder: change.is_folder,
+        };
+        Self { file: Some(file), ..change.commit.into() }
     }
 }
 
@@ -46,8 +81,8 @@ pub struct FileHistory {
     pub cut_off: bool,
 }
 
-impl From<FileLog> for FileHistory {
-    fn from(log: FileLog) -> Self {
+impl From<PathLog> for FileHistory {
+    fn from(log: PathLog) -> Self {
         Self {
             next_cursor: (!log.next.is_empty()).then(|| log.next.join(".")),
             cut_off: log.is_cut_off,
@@ -66,6 +101,24 @@ pub struct BlamedLines {
     pub last: u32,
     /// Id of the commit; null where it was not found in time, or the server does not have it.
     pub commit: Option<String>,
+    /// The place of these lines before the commit; missing if the commit added the file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<PreviousLine>,
+}
+
+/// A line in the version of a file before a change.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PreviousLine {
+    /// Id of the parent commit.
+    pub commit: String,
+    /// The file's path there.
+    pub path: String,
+    /// The path's bytes, only where they are not UTF-8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub path_base64: Option<String>,
+    /// Number of the line at which the change was made, from 1.
+    pub line: u32,
 }
 
 /// The commits that the lines of a file are from.
@@ -78,14 +131,25 @@ pub struct FileBlame {
     pub commits: Vec<Commit>,
 }
 
-impl From<Blame> for FileBlame {
-    fn from(blame: Blame) -> Self {
-        let lines = blame.lines.into_iter().map(|(range, commit)| BlamedLines {
-            first: range.start + 1,
-            last: range.end,
-            commit: commit.and_then(|at| blame.commits.get(at)).map(|commit| commit.id.clone()),
+impl From<LineOrigins> for FileBlame {
+    fn from(blame: LineOrigins) -> Self {
+        let lines = blame.lines.into_iter().map(|range| {
+            let origin = range.origin.and_then(|at| blame.origins.get(at));
+            let previous = origin.and_then(|origin| origin.previous.clone());
+            BlamedLines {
+                first: range.lines.start + 1,
+                last: range.lines.end,
+                commit: origin.map(|origin| origin.commit.id.clone()),
+                previous: previous.map(|(commit, path)| {
+                    let (path, path_base64) = text_of(path);
+                    PreviousLine { commit, path, path_base64, line: range.previous_line + 1 }
+                }),
+            }
         });
         let lines = lines.collect();
-        Self { lines, commits: blame.commits.into_iter().map(Commit::from).collect() }
+        // A commit may have lines of the file under several paths.
+        let mut seen = HashSet::new();
+        let commits = blame.origins.into_iter().map(|origin| Commit::from(origin.commit));
+        Self { lines, commits: commits.filter(|commit| seen.insert(commit.id.clone())).collect() }
     }
 }

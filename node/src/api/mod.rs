@@ -3,6 +3,7 @@
 
 pub mod access;
 pub mod cluster;
+pub mod commits;
 pub mod connections;
 pub mod credentials;
 mod decoded;

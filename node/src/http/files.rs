@@ -26,7 +26,7 @@ pub struct PathParameters {
     path: Option<String>,
     /// The path's bytes in base64, in place of `path`: for paths that are not UTF-8.
     path_base64: Option<String>,
-    /// Indexed branch or tag, or the commit of one; the default branch when missing.
+    /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
     rev: Option<String>,
 }
 
@@ -38,7 +38,7 @@ pub struct TreeParameters {
     path: Option<String>,
     /// The path's bytes in base64, in place of `path`: for paths that are not UTF-8.
     path_base64: Option<String>,
-    /// Indexed branch or tag, or the commit of one; the default branch when missing.
+    /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
     rev: Option<String>,
 }
 
@@ -65,7 +65,7 @@ pub fn path_of(text: Option<String>, base64: Option<String>) -> Result<Option<Ve
     }
 }
 
-/// Reads a file of an indexed revision.
+/// Reads a file of a revision.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/file", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PathParameters), responses(
     (status = 200, body = File),
@@ -87,7 +87,7 @@ pub async fn file(
     file_json::response(file).await
 }
 
-/// Lists a folder of an indexed revision.
+/// Lists a folder of a revision.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/tree", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), TreeParameters), responses(
     (status = 200, body = Tree),

@@ -16,10 +16,10 @@ use super::problem::{ForwardingErrors, Problem};
 use crate::api::history::{FileBlame, FileHistory};
 use crate::api::problem::ProblemBody;
 
-/// Maximum number of histories read at once; each may occupy a processor for seconds.
+/// Maximum number of histories and diffs read at once; each may occupy a processor for seconds.
 pub const CONCURRENT: usize = 8;
-const COMMITS: u32 = 50;
-const MAX_COMMITS: u32 = 1_000;
+const LIMIT: u32 = 50;
+const MAX_LIMIT: u32 = 1_000;
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -29,8 +29,10 @@ pub struct HistoryParameters {
     path: Option<String>,
     /// The path's bytes in base64, in place of `path`: for paths that are not UTF-8.
     path_base64: Option<String>,
-    /// Indexed branch or tag, or the commit of one; the default branch when missing.
+    /// Branch, tag or commit, such as `main` or `v1.2~3`; the default branch when missing.
     rev: Option<String>,
+    /// Whether to follow a file to its former paths, like `git log --follow`.
+    follow: Option<bool>,
     /// `nextCursor` of the page before.
     cursor: Option<String>,
     /// Maximum number of commits, 50 by default.
@@ -38,7 +40,15 @@ pub struct HistoryParameters {
     limit: Option<u32>,
 }
 
-fn permit(state: &AppState) -> Result<SemaphorePermit<'_>, Problem> {
+/// Checks the number of commits or files that a page may have.
+pub fn limit_of(limit: Option<u32>) -> Result<usize, Problem> {
+    match limit.unwrap_or(LIMIT) {
+        limit @ 1..=MAX_LIMIT => Ok(limit as usize),
+        _ => Err(Problem::parameter("limit", format!("`limit` must be from 1 to {MAX_LIMIT}"))),
+    }
+}
+
+pub fn permit(state: &AppState) -> Result<SemaphorePermit<'_>, Problem> {
     state.histories.try_acquire().map_err(|_| Problem::too_many_histories(CONCURRENT))
 }
 
@@ -63,19 +73,15 @@ pub async fn history(
     let path = path
         .filter(|path| !path.is_empty())
         .ok_or_else(|| Problem::parameter("path", "`path` is missing: say which file"))?;
-    let limit = parameters.limit.unwrap_or(COMMITS);
-    if !(1..=MAX_COMMITS).contains(&limit) {
-        let detail = format!("`limit` must be from 1 to {MAX_COMMITS}");
-        return Err(Problem::parameter("limit", detail));
-    }
+    let limit = limit_of(parameters.limit)?;
     let _permit = permit(&state)?;
     let repositories = state.manager.for_caller(&by.caller);
-    let (revision, limit) = (parameters.rev.as_deref(), limit as usize);
-    let log = repositories.file_log(repository.id, revision, &path, parameters.cursor, limit);
+    let (revision, file) = (parameters.rev.as_deref(), (&*path, parameters.follow == Some(true)));
+    let log = repositories.path_log(repository.id, revision, file, parameters.cursor, limit);
     Ok(Json(log.await?.into()))
 }
 
-/// Shows the commit of each line of a file, within a time limit of a few seconds.
+/// Shows the commit of each line of a file, across renames, within a time limit of a few seconds.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/blame", tag = "repositories", operation_id = "file_blame",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PathParameters), responses(
     (status = 200, body = FileBlame),
@@ -94,5 +100,5 @@ pub async fn blame(
     let (path, revision) = parameters.file()?;
     let _permit = permit(&state)?;
     let repositories = state.manager.for_caller(&by.caller);
-    Ok(Json(repositories.blame(repository.id, revision.as_deref(), &path).await?.into()))
+    Ok(Json(repositories.line_origins(repository.id, revision.as_deref(), &path).await?.into()))
 }

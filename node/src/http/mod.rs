@@ -10,6 +10,7 @@ mod audit;
 pub mod blocking;
 mod body;
 pub mod cluster;
+mod commits;
 mod connected;
 mod connections;
 mod contents;
@@ -164,6 +165,9 @@ fn described(state: &Arc<AppState>) -> OpenApiRouter<Arc<AppState>> {
         .routes(routes!(files::tree))
         .routes(routes!(history::history))
         .routes(routes!(history::blame))
+        .routes(routes!(commits::commit))
+        .routes(routes!(commits::commits))
+        .routes(routes!(commits::diff))
         .route_layer(from_fn_with_state(Arc::clone(state), to_owner));
     // Sourcegraph's clients compress request bodies.
     let compressed = OpenApiRouter::new()

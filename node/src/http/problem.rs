@@ -60,7 +60,7 @@ impl Problem {
 
     pub fn too_many_histories(most: usize) -> Self {
         let detail =
-            format!("{most} histories of files are being read already; try again in a moment");
+            format!("{most} histories and diffs are being read already; try again in a moment");
         Self::new(StatusCode::TOO_MANY_REQUESTS, "too-many-histories", detail).retry_after(1)
     }
 
@@ -311,6 +311,7 @@ fn status_of(code: &str) -> StatusCode {
         | "path-outside-repository"
         | "not-a-file"
         | "not-a-folder"
+        | "ambiguous-revision"
         | "invalid-cursor"
         | "invalid-text" => StatusCode::BAD_REQUEST,
         "local-path-not-allowed" | "address-not-allowed" => StatusCode::FORBIDDEN,
@@ -339,6 +340,7 @@ fn status_of(code: &str) -> StatusCode {
         | "remote-not-found"
         | "authentication-required"
         | "repository-too-large"
+        | "too-many-commits"
         | "file-too-large" => StatusCode::UNPROCESSABLE_ENTITY,
         "host-unreachable" | "fetch-failed" => StatusCode::BAD_GATEWAY,
         "timed-out" => StatusCode::GATEWAY_TIMEOUT,
@@ -347,6 +349,7 @@ fn status_of(code: &str) -> StatusCode {
         "shutting-down"
         | "shard-not-held"
         | "mirror-pending"
+        | "history-pending"
         | "fenced"
         | "stale-epoch"
         | "catalog-unavailable"

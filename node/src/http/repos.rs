@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
 use aeterna_access::{Action, Caller};
 use aeterna_index::RepositoryId;
@@ -254,9 +255,29 @@ pub async fn change(
     let tenant = Resource::Tenant(&by.caller.tenant);
     by.check(&state.access, Action::AddRepository, &tenant, &object_of(&repository)).await?;
     let to = RepositoryChanges { name: request.name, branches: request.branches };
+    let changed = changed_object(&repository, &to);
     let repositories = state.manager.for_caller(&by.caller);
     repositories.update_repository(repository.id, to, may_find(&state, &by.caller)).await?;
+    if let Some(object) = changed {
+        by.record(&state.access, Action::AddRepository, &object, true).await?;
+    }
     queued(&state, &by.caller, repository.id).await
+}
+
+/// Describes a change for the audit log. Returns `None` if all stays as it is.
+fn changed_object(repository: &aeterna_repo::Repository, to: &RepositoryChanges) -> Option<Object> {
+    let list = |globs: &[String]| {
+        if globs.is_empty() { "the default".to_owned() } else { globs.join(" ") }
+    };
+    let name = to.name.as_ref().filter(|name| **name != repository.name);
+    let branches = to.branches.as_ref().filter(|branches| **branches != repository.branches);
+    let changes = [
+        name.map(|name| format!("name to {name}")),
+        branches
+            .map(|new| format!("branches from {} to {}", list(&repository.branches), list(new))),
+    ];
+    let changes = changes.into_iter().flatten().reduce(|all, next| format!("{all}, {next}"))?;
+    Some(Object { name: format!("{}: {changes}", repository.name), ..object_of(repository) })
 }
 
 /// Removes a repository. Searches after the response no longer find it.

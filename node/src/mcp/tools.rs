@@ -84,7 +84,7 @@ const TOKENS: Argument = Argument {
 };
 const CURSOR: Argument =
     text("cursor", "From a cut answer or file, to get its rest; keep the other arguments");
-const REVISION: Argument = text("revision", "Indexed branch or tag, or its commit");
+const REVISION: Argument = text("revision", "Branch, tag or commit, such as main~3");
 const FILTER: Argument = text("filter", "Such as `repo:owner/name lang:rust path:src/**`");
 
 /// All tools.

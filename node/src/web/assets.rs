@@ -23,8 +23,16 @@ macro_rules! asset {
 }
 
 pub static STYLE: LazyLock<Asset> = asset!("style.css", "text/css; charset=utf-8");
+pub static COMMITS_STYLE: LazyLock<Asset> = asset!("commits.css", "text/css; charset=utf-8");
 pub static SCRIPT: LazyLock<Asset> = asset!("app.js", "text/javascript; charset=utf-8");
+pub static BOX_SCRIPT: LazyLock<Asset> = asset!("box.js", "text/javascript; charset=utf-8");
+pub static RESULTS_SCRIPT: LazyLock<Asset> = asset!("results.js", "text/javascript; charset=utf-8");
+pub static ADMIN_STYLE: LazyLock<Asset> = asset!("admin.css", "text/css; charset=utf-8");
+pub static PREVIEW_STYLE: LazyLock<Asset> = asset!("preview.css", "text/css; charset=utf-8");
+pub static PREVIEW_SCRIPT: LazyLock<Asset> = asset!("preview.js", "text/javascript; charset=utf-8");
 pub static ICON: LazyLock<Asset> = asset!("icon.svg", "image/svg+xml");
+pub static READER_STYLE: LazyLock<Asset> = asset!("reader.css", "text/css; charset=utf-8");
+pub static READER_SCRIPT: LazyLock<Asset> = asset!("reader.js", "text/javascript; charset=utf-8");
 
 impl Asset {
     /// The link contains a hash of the content, so that browsers may cache the file.
@@ -41,8 +49,20 @@ impl Asset {
 /// Sends a file. During an upgrade, a page from one node may ask another node for a version that it
 /// lacks.
 pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem> {
-    let all: [&Asset; 3] = [&STYLE, &SCRIPT, &ICON];
-    let asset = all.into_iter().find(|asset| asset.name == name).ok_or_else(|| {
+    let all: &[&Asset] = &[
+        &STYLE,
+        &COMMITS_STYLE,
+        &SCRIPT,
+        &BOX_SCRIPT,
+        &RESULTS_SCRIPT,
+        &ICON,
+        &READER_STYLE,
+        &READER_SCRIPT,
+        &ADMIN_STYLE,
+        &PREVIEW_STYLE,
+        &PREVIEW_SCRIPT,
+    ];
+    let asset = all.iter().find(|asset| asset.name == name).ok_or_else(|| {
         Problem::new(StatusCode::NOT_FOUND, "not-found", "there is nothing at this path")
     })?;
     let is_wanted = uri.path_and_query().is_some_and(|uri| uri.as_str() == asset.link);

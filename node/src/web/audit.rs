@@ -1,40 +1,87 @@
-//! The audit log.
+//! The audit log, newest first.
 
+use aeterna_access::audit::{Chain, Detail};
 use askama::Template;
 use axum::response::Response;
 use serde::Deserialize;
 
-use super::frame::{Pages, page};
+use super::frame::page;
 use super::visitor::Visitor;
-use super::{links, text};
+use super::{filters, text};
 use crate::api::access::{AuditEntry, AuditList};
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
+/// Records per page.
+const LISTED: u64 = 100;
+
 #[derive(Debug, Default, Deserialize)]
 pub struct AuditParameters {
+    /// The number of the record before the page.
     cursor: Option<u64>,
+}
+
+struct Row {
+    record: AuditEntry,
+    at: String,
+    /// What the caller asked for, such as `Archive repository`.
+    change: String,
+    url: Option<String>,
+}
+
+impl From<AuditEntry> for Row {
+    fn from(record: AuditEntry) -> Self {
+        let detail = serde_json::from_str::<Detail>(&record.detail).ok();
+        let (operation, url) =
+            detail.map(|detail| (detail.operation, detail.url)).unwrap_or_default();
+        let change = change(&record.action, operation.as_deref().unwrap_or_default());
+        let url = url.filter(|url| *url != record.resource);
+        Self { at: text::time(&record.at), change, url, record }
+    }
+}
+
+/// Objects other than repositories and requests name their own kind, as in `credential for example.com`.
+fn change(action: &str, operation: &str) -> String {
+    let (verb, noun) = match (action, operation) {
+        (_, "") => return action.to_owned(),
+        ("RequestRepository", "add") => ("request", " repository"),
+        ("RequestRepository", "cancel") => ("withdraw", " request for"),
+        ("ApproveRepository" | "RejectRepository" | "ViewRequest", _) => {
+            (operation, " request for")
+        }
+        ("ManageOwnTokens" | "ManageTokens", "add") => ("create", ""),
+        ("ManageOwnTokens" | "ManageTokens", "remove") => ("revoke", ""),
+        _ if action.ends_with("Repository") => (operation, " repository"),
+        _ => (operation, ""),
+    };
+    let mut letters = verb.chars();
+    let first = letters.next().unwrap_or_default().to_ascii_uppercase();
+    format!("{first}{}{noun}", letters.as_str())
 }
 
 #[derive(Template)]
 #[template(path = "audit.html")]
 struct AuditPage {
-    records: Vec<(AuditEntry, String)>,
-    pages: Pages,
+    rows: Vec<Row>,
+    /// The cursors of the neighbouring pages.
+    newer: Option<String>,
+    older: Option<u64>,
 }
 
 pub async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<AuditParameters>,
 ) -> Result<Response, Problem> {
-    let cursor = wanted.cursor.map(|cursor| cursor.to_string());
-    let asked = links::page_of("/api/v1/audit", cursor.as_deref());
+    // The API lists records from the oldest, so the ends of the log say where to begin. It checks the permission.
+    let chain = visitor.state.manager.catalog().audit_chain(&visitor.caller.tenant).await;
+    let chain = chain.unwrap_or_else(|error| {
+        tracing::warn!(%error, "the audit page begins with the oldest records");
+        Chain::EMPTY
+    });
+    let after = wanted.cursor.unwrap_or(chain.end.sequence.saturating_sub(LISTED));
+    let asked = format!("/api/v1/audit?cursor={after}&limit={LISTED}");
     let AuditList { records, next_cursor } = visitor.get(&asked).await?;
-    let timed = |record: AuditEntry| {
-        let at = text::time(&record.at);
-        (record, at)
-    };
-    let pages = Pages::new("/audit", cursor.as_deref(), next_cursor.as_deref());
-    let records = records.into_iter().map(timed).collect();
-    page(&visitor.frame("Audit").at("/audit"), &AuditPage { records, pages })
+    let older = (after > chain.start.sequence).then(|| after.saturating_sub(LISTED));
+    let rows = records.into_iter().rev().map(Row::from).collect();
+    page(&visitor.frame("Audit").at("/audit"), &AuditPage { rows, newer: next_cursor, older })
 }

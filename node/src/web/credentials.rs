@@ -7,13 +7,15 @@ use axum::http::Method;
 use axum::response::Response;
 use serde::Deserialize;
 
-use super::frame::{Form, page};
+use super::draft::{Draft, without_secret};
+use super::frame::{Form, Pages, page_with_status};
 use super::visitor::Visitor;
 use super::{links, text};
 use crate::api::credentials::{
     Credential, CredentialChanged, CredentialList, CredentialRequest, CredentialTestRequest,
     CredentialTested, RotateRequest, SecretSource,
 };
+use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
 /// The outcome of the last form submission.
@@ -36,27 +38,65 @@ impl Outcome {
     }
 }
 
+/// Credentials per page.
+const LISTED: usize = 100;
+
+/// The form that was sent last.
+#[derive(Default)]
+struct Sent {
+    /// The credential that it is about; empty for a new one.
+    id: String,
+    outcome: Option<Outcome>,
+    draft: Draft,
+}
+
 #[derive(Template)]
 #[template(path = "credentials.html")]
 struct CredentialsPage {
     /// Each credential with its expiry date.
     credentials: Vec<(Credential, String)>,
+    pages: Pages,
     outcome: Option<Outcome>,
+    /// The form that adds a credential.
+    draft: Draft,
+    /// A credential whose change was refused, with its form.
+    refused_id: String,
+    refused: Draft,
 }
 
-async fn shown(visitor: &Visitor, outcome: Option<Outcome>) -> Result<Response, Problem> {
+/// Shows the page with the credential of `sent`, or else the one that begins at `first`.
+async fn shown(visitor: &Visitor, first: usize, sent: Sent) -> Result<Response, Problem> {
     let CredentialList { credentials } = visitor.get("/api/v1/credentials").await?;
+    let place = credentials.iter().position(|credential| credential.id == sent.id);
+    let first = place.map_or(first, |place| place - place % LISTED);
+    let next = first.saturating_add(LISTED);
+    let [cursor, next] = [(first > 0, first), (next < credentials.len(), next)]
+        .map(|(exists, number)| exists.then(|| number.to_string()));
+    let pages = Pages::new("/credentials", cursor.as_deref(), next.as_deref());
     let with_end = |credential: Credential| {
         let end = credential.expires_at.as_deref().map(text::time).unwrap_or_default();
         (credential, end)
     };
-    let credentials = credentials.into_iter().map(with_end).collect();
-    let shown = CredentialsPage { credentials, outcome };
-    page(&visitor.frame("Credentials").at("/credentials"), &shown)
+    let credentials = credentials.into_iter().skip(first).take(LISTED).map(with_end).collect();
+    let Sent { id, outcome, draft } = sent;
+    let status = draft.status();
+    let (draft, refused) =
+        if place.is_some() { (Draft::default(), draft) } else { (draft, Draft::default()) };
+    let shown = CredentialsPage { credentials, pages, outcome, draft, refused_id: id, refused };
+    page_with_status(status, &visitor.frame("Credentials").at("/credentials"), &shown)
 }
 
-pub async fn list(visitor: Visitor) -> Result<Response, Problem> {
-    shown(&visitor, None).await
+#[derive(Deserialize)]
+pub struct ListParameters {
+    #[serde(default)]
+    cursor: usize,
+}
+
+pub async fn list(
+    visitor: Visitor,
+    Parameters(wanted): Parameters<ListParameters>,
+) -> Result<Response, Problem> {
+    shown(&visitor, wanted.cursor, Sent::default()).await
 }
 
 #[derive(Deserialize)]
@@ -75,8 +115,15 @@ pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response
         user: (!user.is_empty()).then(|| user.to_owned()),
         ..CredentialRequest::default()
     };
-    let added: CredentialChanged = visitor.post("/api/v1/credentials", &request).await?;
-    shown(&visitor, Some(Outcome::changed(&added, "Added"))).await
+    let sent = match visitor.post("/api/v1/credentials", &request).await {
+        Ok(added) => Sent { outcome: Some(Outcome::changed(&added, "Added")), ..Sent::default() },
+        Err(problem) => {
+            let prefix = without_secret(&request.prefix);
+            let values = [("prefix", &*prefix), ("user", user), ("secret", "")];
+            Sent { draft: Draft::refused(problem, &values)?, ..Sent::default() }
+        }
+    };
+    shown(&visitor, 0, sent).await
 }
 
 #[derive(Deserialize)]
@@ -92,8 +139,18 @@ pub async fn change(
     Path(id): Path<String>,
     Form(change): Form<Change>,
 ) -> Result<Response, Problem> {
-    let credential = format!("/api/v1/credentials/{}", links::value(&id));
-    let outcome = match change {
+    let sent = match apply(&visitor, &id, change).await {
+        Ok(outcome) => Sent { id, outcome: Some(outcome), ..Sent::default() },
+        Err(problem) => {
+            Sent { id, outcome: None, draft: Draft::refused(problem, &[("secret", "")])? }
+        }
+    };
+    shown(&visitor, 0, sent).await
+}
+
+async fn apply(visitor: &Visitor, id: &str, change: Change) -> Result<Outcome, Problem> {
+    let credential = format!("/api/v1/credentials/{}", links::value(id));
+    Ok(match change {
         Change::Test => {
             let request = CredentialTestRequest::default();
             let tested: CredentialTested =
@@ -114,6 +171,5 @@ pub async fn change(
             visitor.act(Method::DELETE, &credential).await?;
             Outcome { is_good: true, text: "Removed the credential.".to_owned() }
         }
-    };
-    shown(&visitor, Some(outcome)).await
+    })
 }

@@ -1,31 +1,206 @@
-//! Result counts by repository, language, author and month, as links that narrow the query.
+//! Result counts by repository, language, author and month, as links that choose or exclude values.
 
 use aeterna_index::TicketKind;
+use aeterna_index::languages::Language;
 use aeterna_index::query::About;
-use aeterna_index::search::about;
+use aeterna_index::search::{FACET_VALUES, about};
 use askama::Template;
 
-use super::query::{Narrowed, filter, filters};
+use super::query::{Choice, Counting, Narrowed, counting, filter, name_and_value};
 use super::{filters, links, text};
 use crate::api::search::{Count, FacetValue, Relation, SearchAnswer};
 
 /// Number of values that are visible before the list is unfolded.
 const SHOWN: usize = 8;
-/// Maximum number of values in a list.
-const MAX_LISTED: usize = 200;
+/// Bytes of HTML for the values of all lists.
+const PAGE_BYTES: usize = 36_000;
+/// Bytes of the markup around a value.
+const VALUE_MARKUP: usize = 110;
+/// The qualifiers that have a list, in the order of the page.
+const QUALIFIERS: [&str; 5] = ["repo", "lang", "topic", "author", "updated"];
 
-pub struct Facet {
+/// The counted values of a qualifier.
+pub struct List<'q> {
+    qualifier: &'static str,
+    about: About,
+    narrowed: &'q Narrowed,
+    values: Vec<(String, Count)>,
+    /// The filter of the query that chooses some of the values.
+    choice: Option<Choice<'q>>,
+}
+
+impl<'q> List<'q> {
+    /// Returns the lists of an answer with facets.
+    pub fn all(narrowed: &'q Narrowed, about: About, answer: &SearchAnswer) -> Vec<Self> {
+        // No filter can narrow a search for accounts.
+        if about.is_of_accounts() {
+            return Vec::new();
+        }
+        let list = |qualifier| {
+            let values = values_of(qualifier, about, answer);
+            let chooses = |choice: &Choice| {
+                let is_of_list =
+                    |term: &&str| name_and_value(term).is_some_and(|(name, _)| name == qualifier);
+                choice.terms.iter().all(is_of_list)
+                    && values.iter().any(|(value, _)| term_of(choice, value).is_some())
+            };
+            let choice = narrowed.choices().into_iter().find(chooses);
+            Self { qualifier, about, narrowed, values, choice }
+        };
+        QUALIFIERS.into_iter().map(list).filter(|list| !list.values.is_empty()).collect()
+    }
+
+    /// Returns the query that counts the values which are not chosen, if some are.
+    pub fn wider_query(&self) -> Option<String> {
+        self.choice.as_ref().map(|choice| choice.replaced(&[]))
+    }
+
+    /// Adds the values of the answer to [`Self::wider_query`]. Its order is kept, so that values
+    /// stay in their places when they are chosen.
+    pub fn widen(&mut self, wider: &SearchAnswer) {
+        let mut values = values_of(self.qualifier, self.about, wider);
+        for (value, count) in self.values.drain(..) {
+            match values.iter_mut().find(|(known, _)| *known == value) {
+                Some((_, known)) if known.relation == Relation::Gte => *known = count,
+                Some(_) => {}
+                None => values.push((value, count)),
+            }
+        }
+        self.values = values;
+    }
+
+    fn title(&self) -> &'static str {
+        match (self.qualifier, self.about) {
+            ("repo", _) => "Repository",
+            ("lang", _) => "Language",
+            ("topic", _) => "Topic",
+            ("author", About::Code | About::Any | About::Tickets(TicketKind::WikiPage)) => {
+                "Last changed by"
+            }
+            ("author", About::Tickets(_)) => "Made by",
+            _ => "Last changed in",
+        }
+    }
+
+    fn is_chosen(&self, name: &str) -> bool {
+        self.choice.as_ref().is_some_and(|choice| term_of(choice, name).is_some())
+    }
+
+    fn value(&self, name: &str, count: Count) -> Value {
+        let term = filter(self.qualifier, name);
+        let chosen = self.choice.as_ref().map(|choice| (choice, term_of(choice, name)));
+        let toggled = match chosen {
+            Some((choice, Some(given))) => choice.without(given),
+            Some((choice, None)) => choice.replaced(&[&choice.terms[..], &[&*term]].concat()),
+            None => self.narrowed.with(&term),
+        };
+        // Where values are chosen, the others are excluded already.
+        let exclude = chosen.is_none().then(|| self.narrowed.with(&format!("-{term}")));
+        Value {
+            is_chosen: self.is_chosen(name),
+            exclude: exclude.map(|query| links::search(&query)),
+            ..Value::new(name, count, &toggled)
+        }
+    }
+
+    /// Lists the chosen values, and the first others that fit into `bytes`.
+    fn facet(&self, bytes: usize) -> Facet {
+        let mut facet = Facet { has_boxes: true, ..Facet::new(self.title(), Vec::new()) };
+        for (at, (name, count)) in self.values.iter().enumerate() {
+            let is_chosen = self.is_chosen(name);
+            if facet.bytes >= bytes && !is_chosen {
+                facet.unlisted += 1;
+                continue;
+            }
+            let value = self.value(name, *count);
+            facet.bytes += value.bytes();
+            match at < SHOWN || is_chosen {
+                true => facet.values.push(value),
+                false => facet.more.push(value),
+            }
+        }
+        if self.qualifier == "repo" && facet.unlisted > 0 {
+            let wider = self.wider_query().map(|query| Narrowed::new(&query));
+            let all = wider.as_ref().unwrap_or(self.narrowed).with("select:repo");
+            facet.all = Some(links::search(&all));
+        }
+        facet
+    }
+}
+
+/// Returns the filter of a choice that names a value.
+fn term_of<'q>(choice: &Choice<'q>, value: &str) -> Option<&'q str> {
+    choice.terms.iter().copied().find(|term| {
+        name_and_value(term).is_some_and(|(name, given)| {
+            let language = Language::from_name(&given).filter(|_| name == "lang");
+            value.eq_ignore_ascii_case(language.map_or(&*given, |language| language.name()))
+        })
+    })
+}
+
+/// Returns the values of a qualifier in the facets of an answer, with their counts.
+pub fn values_of(qualifier: &str, about: About, answer: &SearchAnswer) -> Vec<(String, Count)> {
+    let Some(facets) = &answer.facets else { return Vec::new() };
+    let values = match qualifier {
+        "repo" => &facets.repository,
+        "lang" => &facets.language,
+        "topic" => &facets.topic,
+        "author" => &facets.author,
+        _ => &facets.updated,
+    };
+    // On a forge, authors are their login names, without an address.
+    let is_login = qualifier == "author" && matches!(about, About::Tickets(_));
+    let counted = |FacetValue { value, count }: &FacetValue| {
+        let name = value.split_once(" <").filter(|_| is_login).map_or(&**value, |(name, _)| name);
+        (name.to_owned(), Count { value: *count, relation: facets.relation })
+    };
+    values.iter().map(counted).collect()
+}
+
+struct Facet {
     name: &'static str,
+    /// Whether several values can be chosen.
+    has_boxes: bool,
     values: Vec<Value>,
     more: Vec<Value>,
+    /// Estimated size of the values' HTML.
+    bytes: usize,
+    /// Number of values that do not fit.
+    unlisted: usize,
     /// Link to all repositories of the results, if not all are listed.
     all: Option<String>,
+}
+
+impl Facet {
+    fn new(name: &'static str, values: Vec<Value>) -> Self {
+        Self { name, has_boxes: false, values, more: Vec::new(), bytes: 0, unlisted: 0, all: None }
+    }
 }
 
 struct Value {
     name: String,
     count: String,
+    /// Chooses the value, or drops it if it is chosen.
     link: String,
+    is_chosen: bool,
+    exclude: Option<String>,
+}
+
+impl Value {
+    fn new(name: &str, count: Count, query: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            count: text::counted(count, "", "").trim_end().to_owned(),
+            link: links::search(query),
+            is_chosen: false,
+            exclude: None,
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        let exclude = self.exclude.as_ref().map_or(0, String::len);
+        VALUE_MARKUP + 2 * self.name.len() + self.link.len() + exclude
+    }
 }
 
 #[derive(Template)]
@@ -33,6 +208,7 @@ struct Value {
 pub struct Facets {
     /// `None` if the query searches for no text.
     matches: Option<String>,
+    /// The count of results, with their unit.
     documents: String,
     facets: Vec<Facet>,
 }
@@ -42,85 +218,54 @@ impl Facets {
     /// and queries for other kinds of documents.
     pub fn new(
         query: &str,
-        answer: SearchAnswer,
+        answer: &SearchAnswer,
+        lists: Vec<List<'_>>,
         states: Vec<(&'static str, Count)>,
         others: Vec<(About, String, Count)>,
     ) -> Self {
-        let stats = &answer.stats;
-        let (one, several) = documents_of(about(query));
-        let documents = text::counted(stats.document_count, one, several);
-        let matches = (stats.match_count.value > 0)
-            .then(|| text::counted(stats.match_count, "match", "matches"));
-        let other = |(kind, query, count): (About, String, Count)| Value {
-            name: documents_of(kind).1.to_owned(),
-            count: text::counted(count, "", "").trim_end().to_owned(),
-            link: links::search(&query),
-        };
-        let others: Vec<Value> = others.into_iter().map(other).collect();
-        let others = (!others.is_empty()).then(|| Facet {
-            name: if about(query) == About::Any { "Kind" } else { "Also found" },
-            values: others,
-            more: Vec::new(),
-            all: None,
-        });
-        // No filter can narrow a search for accounts.
-        let Some(facets) = answer.facets.filter(|_| !about(query).is_of_accounts()) else {
-            return Self { matches, documents, facets: others.into_iter().collect() };
-        };
-        let (narrowed, given) = (Narrowed::new(query), filters(query));
-        let state = |(state, count): (&str, Count)| Value {
-            name: state.to_owned(),
-            count: text::counted(count, "", "").trim_end().to_owned(),
-            link: links::search(&narrowed.with(&filter("state", state))),
-        };
-        let states: Vec<Value> = states.into_iter().map(state).collect();
-        let states = (states.len() > 1).then(|| Facet {
-            name: "State",
-            values: states,
-            more: Vec::new(),
-            all: None,
-        });
-        let all = (facets.repository.len() > MAX_LISTED)
-            .then(|| links::search(&narrowed.with("select:repo")));
-        let (by, authors) = match about(query) {
-            About::Code | About::Any => ("Last changed by", facets.author),
-            About::Tickets(TicketKind::WikiPage) => ("Last changed by", logins(facets.author)),
-            About::Tickets(_) => ("Made by", logins(facets.author)),
-        };
-        let lists = [
-            ("Repository", "repo", facets.repository, all),
-            ("Language", "lang", facets.language, None),
-            ("Topic", "topic", facets.topic, None),
-            (by, "author", authors, None),
-            ("Last changed in", "updated", facets.updated, None),
-        ];
-        let facets = lists.into_iter().filter_map(|(name, qualifier, values, all)| {
-            let is_given = given.iter().any(|one| one.text.starts_with(&format!("{qualifier}:")));
-            // A single value that the query already contains cannot narrow it further.
-            if values.is_empty() || values.len() == 1 && is_given {
-                return None;
-            }
-            let value = |value: FacetValue| Value {
-                link: links::search(&narrowed.with(&filter(qualifier, &value.value))),
-                count: counted(value.count, facets.relation),
-                name: value.value,
+        let mut facets = Vec::new();
+        if !others.is_empty() {
+            let name = if about(query) == About::Any { "Kind" } else { "Also found" };
+            let other = |(kind, query, count): (About, String, Count)| {
+                Value::new(documents_of(kind).1, count, &query)
             };
-            let mut values: Vec<Value> = values.into_iter().take(MAX_LISTED).map(value).collect();
-            let more = values.split_off(values.len().min(SHOWN));
-            Some(Facet { name, values, more, all })
-        });
-        let facets = others.into_iter().chain(states).chain(facets).collect();
-        Self { matches, documents, facets }
+            facets.push(Facet::new(name, others.into_iter().map(other).collect()));
+        }
+        if states.len() > 1 {
+            let narrowed = Narrowed::new(query);
+            let state = |(state, count): (&str, Count)| {
+                Value::new(state, count, &narrowed.with(&filter("state", state)))
+            };
+            facets.push(Facet::new("State", states.into_iter().map(state).collect()));
+        }
+        let mut left = PAGE_BYTES;
+        for (lists_left, list) in (1..=lists.len()).rev().zip(lists) {
+            let facet = list.facet(left / lists_left);
+            left = left.saturating_sub(facet.bytes);
+            facets.push(facet);
+        }
+        let matches = answer.stats.match_count;
+        let matches = (matches.value > 0).then(|| text::counted(matches, "match", "matches"));
+        Self { matches, documents: results_of(query, answer), facets }
     }
 }
 
-/// Removes the addresses from authors, which leaves their login names on the forge.
-fn logins(authors: Vec<FacetValue>) -> Vec<FacetValue> {
-    let login = |author: FacetValue| {
-        let name = author.value.split_once(" <").map_or(&*author.value, |(name, _)| name);
-        FacetValue { value: name.to_owned(), ..author }
+/// Formats the count of all results.
+fn results_of(query: &str, answer: &SearchAnswer) -> String {
+    let documents = answer.stats.document_count;
+    let repositories = match counting(query) {
+        Counting::Documents => {
+            let (one, several) = documents_of(about(query));
+            return text::counted(documents, one, several);
+        }
+        Counting::Repositories => documents,
+        Counting::DocumentsOfRepositories => {
+            let listed = answer.facets.as_ref().map_or(0, |facets| facets.repository.len());
+            let relation = if listed < FACET_VALUES { documents.relation } else { Relation::Gte };
+            Count { value: listed as u64, relation }
+        }
     };
-    authors.into_iter().map(login).collect()
+    text::counted(repositories, "repository", "repositories")
 }
 
 /// Returns the singular and the plural name of a kind of document.
@@ -130,8 +275,4 @@ pub fn documents_of(about: About) -> (&'static str, &'static str) {
         About::Any => ("result", "results"),
         About::Tickets(kind) => kind.names(),
     }
-}
-
-fn counted(value: u64, relation: Relation) -> String {
-    text::counted(Count { value, relation }, "", "").trim_end().to_owned()
 }

@@ -11,31 +11,49 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use tokio::task::{JoinHandle, spawn_blocking};
 
-use super::code::{Code, file as code_of_file};
-use super::frame::{Frame, Html, page};
+use super::branches::{self, Branches};
+use super::code::{Code, Mark, file as code_of_file, plain};
+use super::finder::{self, Finder};
+use super::frame::{Frame, Html, Pages, html, page, render_part};
 use super::highlight::{Styles, colours};
-use super::history::{history, origins};
+use super::history::{history, last_change, origins};
 use super::links::Target;
+use super::matches::{self, Matches};
 use super::outline::{self, Entry};
+use super::preview::{self, Location, Preview, Readme, View};
 use super::repositories::{events, not_indexed, nothing, overview};
+use super::scope::Scope;
+use super::upstream::{self, Upstream};
 use super::visitor::Visitor;
-use super::{filters, links, query, text};
+use super::{filters, links, names, query, text, tree};
 use crate::api::repos::{File, Repository, Tree};
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
 /// Maximum size of a file that is shown as a page.
 const MAX_SHOWN: usize = 8 << 20;
-/// Time limit for highlighting; after it, the file is shown without colours.
+/// Maximum size of a file that is parsed for its colours. Larger ones get those of the lexer, which
+/// is many times faster.
+const MAX_PARSED: usize = 64 << 10;
+/// Time limit for parsing; after it, the file gets the colours of the lexer.
 const COLOUR_DEADLINE: Duration = Duration::from_millis(400);
-/// Maximum number of branches in a menu.
-const MAX_BRANCHES: usize = 200;
+/// Entries of a folder per page.
+const PAGE_ENTRIES: usize = 500;
 
 #[derive(Debug, Default, Deserialize)]
 pub struct FileParameters {
     #[serde(default)]
-    rev: String,
+    pub rev: String,
     cursor: Option<String>,
+    /// The query whose matches are marked, or the text in the form of a tool.
+    #[serde(default)]
+    pub q: String,
+    /// The fragment of a page that the script requests.
+    #[serde(default)]
+    pub part: String,
+    /// The kind of page that the menu of branches links to.
+    #[serde(default)]
+    pub page: String,
 }
 
 /// Serves the pages below `/r/`.
@@ -49,33 +67,79 @@ pub async fn get(
         "" => overview(&visitor, &name).await,
         "events" => events(&visitor, &name).await,
         "not-indexed" => not_indexed(&visitor, &name, wanted.cursor.as_deref()).await,
-        "tree" => folder(&visitor, &name, &path, &wanted.rev).await,
-        "file" => file(&visitor, &name, &path, &wanted.rev, false).await,
-        "blame" => file(&visitor, &name, &path, &wanted.rev, true).await,
+        "find" => finder::get(&visitor, &name, &wanted).await,
+        "branches" => branches::get(&visitor, &name, &path, &wanted).await,
+        "name" => names::get(&visitor, &name, &path, &wanted).await,
+        "tree" if wanted.part == "tree" => tree::level(&visitor, &name, &path, &wanted.rev).await,
+        "tree" => folder(&visitor, &name, &path, &wanted.rev, wanted.cursor.as_deref()).await,
+        "file" => {
+            file(&visitor, &name, &path, &wanted.rev, &wanted.q, &View::of(&uri)?, false).await
+        }
+        "blame" => {
+            file(&visitor, &name, &path, &wanted.rev, &wanted.q, &View::source(), true).await
+        }
         "history" => history(&visitor, &name, &path, &wanted.rev, wanted.cursor.as_deref()).await,
+        "last-change" => last_change(&visitor, &name, &path, &wanted.rev).await,
+        "image" => preview::image(&visitor, &name, &path, &View::of(&uri)?).await,
         "raw" => raw(&visitor, &name, &path, &wanted.rev).await,
+        "commit" | "commits" | "compare" => {
+            super::commits::get(&visitor, &name, (&part, &path), &uri).await
+        }
         _ => Err(nothing()),
     }
 }
 
-/// An entry of a folder, or a parent folder of a file.
 pub struct FolderEntry {
     pub name: String,
+    pub path: Vec<u8>,
     pub link: String,
     pub kind: String,
     pub size: String,
 }
 
+/// One page of a folder's entries.
 pub struct Folder {
     pub entries: Vec<FolderEntry>,
+    pub pages: Pages,
+    pub finder: Finder,
 }
 
+/// Lists the first page of a folder.
 pub async fn listed(
     visitor: &Visitor,
     name: &str,
     path: &[u8],
     revision: &str,
 ) -> Result<Folder, Problem> {
+    listed_from(visitor, name, path, revision, None).await
+}
+
+async fn listed_from(
+    visitor: &Visitor,
+    name: &str,
+    path: &[u8],
+    revision: &str,
+    cursor: Option<&str>,
+) -> Result<Folder, Problem> {
+    let first = cursor.map_or(Ok(0), str::parse::<usize>).map_err(|_| {
+        Problem::parameter("cursor", "`cursor` must be the number of entries to skip")
+    })?;
+    let all = entries(visitor, name, path, revision).await?;
+    let next = Some(first.saturating_add(PAGE_ENTRIES)).filter(|next| *next < all.len());
+    let next = next.map(|next| next.to_string());
+    Ok(Folder {
+        entries: all.into_iter().skip(first).take(PAGE_ENTRIES).collect(),
+        pages: Pages::new(&links::path("tree", name, path, revision), cursor, next.as_deref()),
+        finder: Finder::new(name, revision),
+    })
+}
+
+pub async fn entries(
+    visitor: &Visitor,
+    name: &str,
+    path: &[u8],
+    revision: &str,
+) -> Result<Vec<FolderEntry>, Problem> {
     let asked = links::api(name, &format!("/tree{}", links::api_path(path, revision)));
     let Tree { entries } = visitor.get(&asked).await?;
     let entries = entries.into_iter().map(|entry| {
@@ -88,11 +152,12 @@ pub async fn listed(
                 "submodule" => String::new(),
                 _ => links::path(page, name, &path, revision),
             },
+            path,
             kind: entry.kind,
             size: entry.size_bytes.map(text::size).unwrap_or_default(),
         }
     });
-    Ok(Folder { entries: entries.collect() })
+    Ok(entries.collect())
 }
 
 /// The breadcrumbs of a path, and the menu of branches.
@@ -103,8 +168,7 @@ pub struct Breadcrumbs {
     pub above: Vec<(String, String)>,
     pub name: String,
     pub revision: String,
-    pub branches: Vec<(String, String)>,
-    pub has_more: bool,
+    pub branches: Branches,
 }
 
 impl Breadcrumbs {
@@ -121,17 +185,15 @@ impl Breadcrumbs {
             folder.push(b'/');
         }
         let default = repository.default_branch.clone().unwrap_or_default();
-        let branches = repository.revisions.iter().take(MAX_BRANCHES);
-        let branches =
-            branches.map(|one| (one.name.clone(), links::path(kind, name, path, &one.name)));
+        let is_commit = revision.len() >= 40 && revision.bytes().all(|b| b.is_ascii_hexdigit());
+        let short = if is_commit { text::commit(revision) } else { revision };
         Self {
             repository: name.clone(),
             link: links::repository(name),
             above,
             name: parts.last().map(|part| shown(part)).unwrap_or_default(),
-            revision: if revision.is_empty() { default } else { revision.to_owned() },
-            branches: branches.collect(),
-            has_more: repository.revisions.len() > MAX_BRANCHES,
+            revision: if revision.is_empty() { default } else { short.to_owned() },
+            branches: Branches::new(repository, kind, path, revision, ""),
         }
     }
 
@@ -143,10 +205,38 @@ impl Breadcrumbs {
 }
 
 #[derive(Template)]
+#[template(path = "tool.html")]
+struct ToolPage<'a> {
+    place: Breadcrumbs,
+    title: &'a str,
+    content: Html,
+}
+
+/// Sends a form with its results: as a fragment to the script, and otherwise as a page.
+pub fn tool(
+    visitor: &Visitor,
+    repository: &Repository,
+    wanted: &FileParameters,
+    title: &str,
+    content: &impl Template,
+) -> Result<Response, Problem> {
+    let content = render_part(content)?;
+    if !wanted.part.is_empty() {
+        return Ok(html(content));
+    }
+    let place = Breadcrumbs::new(repository, "tree", b"", &wanted.rev);
+    let frame = Frame { title: format!("{title} · {}", repository.name), ..place.frame(visitor) };
+    page(&frame, &ToolPage { place, title, content: Html(content) })
+}
+
+#[derive(Template)]
 #[template(path = "folder.html")]
 struct FolderPage {
     place: Breadcrumbs,
+    path: String,
+    tree: Html,
     folder: Folder,
+    readme: Option<Readme>,
 }
 
 async fn folder(
@@ -154,12 +244,17 @@ async fn folder(
     name: &str,
     path: &[u8],
     revision: &str,
+    cursor: Option<&str>,
 ) -> Result<Response, Problem> {
     let about = links::api(name, "");
     let (repository, folder) =
-        tokio::try_join!(visitor.get(&about), listed(visitor, name, path, revision))?;
+        tokio::try_join!(visitor.get(&about), listed_from(visitor, name, path, revision, cursor))?;
     let place = Breadcrumbs::new(&repository, "tree", path, revision);
-    page(&place.frame(visitor), &FolderPage { place, folder })
+    let tree = tree::beside(visitor, name, path, revision, true).await;
+    let readme =
+        preview::readme(visitor, Location::new(name, path, revision), &folder.entries).await;
+    let path = String::from_utf8_lossy(path).into_owned();
+    page(&place.frame(visitor), &FolderPage { place, path, tree, folder, readme })
 }
 
 #[derive(Template)]
@@ -174,9 +269,14 @@ struct FilePage {
     has_origins: bool,
     history: String,
     permalink: String,
+    upstream: Option<Upstream>,
+    tree: Html,
+    finder: Finder,
+    matches: Option<Matches>,
+    /// The target of the form that looks up a name, and its revision.
+    lookup: (String, String),
     code: Option<Html>,
-    /// The explanation that replaces the code of a file that cannot be shown.
-    instead: &'static str,
+    preview: Preview,
     outline: Vec<Entry>,
     has_more: bool,
 }
@@ -196,12 +296,15 @@ async fn file(
     name: &str,
     path: &[u8],
     revision: &str,
+    query: &str,
+    view: &View,
     with_origins: bool,
 ) -> Result<Response, Problem> {
     let about = links::api(name, "");
     let asked = links::api(name, &format!("/file{}", links::api_path(path, revision)));
     let answers: Result<(Repository, File), Problem> =
         tokio::try_join!(visitor.get(&about), visitor.get(&asked));
+    let location = Location::new(name, path, revision);
     let (repository, file) = match answers {
         Err(problem) if problem.body().code == "revision-not-indexed" && !revision.is_empty() => {
             let (detail, link) = (problem.detail(), links::path("file", name, path, ""));
@@ -212,23 +315,16 @@ async fn file(
                 &page,
             );
         }
-        answers => answers?,
+        Err(problem) => return preview::refused(visitor, &location, problem).await,
+        Ok(answers) => answers,
     };
     let kind = if with_origins { "blame" } else { "file" };
     let place = Breadcrumbs::new(&repository, kind, path, revision);
-    let is_binary = file.content.contains('\0');
-    let instead = match file.content.len() {
-        _ if is_binary => "This file is binary.",
-        0 => "This file is empty.",
-        size if size > MAX_SHOWN => {
-            "This file is too large to be shown here; the raw file has all of it."
-        }
-        _ => "",
-    };
+    let preview = Preview::of(location, &file, view, MAX_SHOWN).await?;
     let language = detect(path, file.content.as_bytes());
     let mut about: Vec<String> =
         language.iter().map(|language| language.name().to_owned()).collect();
-    if instead.is_empty() {
+    if preview.shows_source() {
         let lines = file.content.lines().count() as u64;
         about.push(format!(
             "{} {}",
@@ -237,51 +333,70 @@ async fn file(
         ));
     }
     about.push(text::size(file.size_bytes));
-    about.extend(file.encoding);
+    about.extend(file.encoding.clone());
     if file.kind != "file" {
-        about.push(file.kind);
+        about.push(file.kind.clone());
     }
-    let origins = match instead {
-        "" if with_origins => origins(visitor, name, path, revision).await?,
+    let scope = Scope::new(&repository, revision);
+    let (tree, matches, upstream) = tokio::join!(
+        tree::beside(visitor, name, path, revision, false),
+        matches::find(visitor, &scope, path, &file, query),
+        upstream::of(visitor, &repository, &file.commit, path),
+    );
+    let marks = matches.as_ref().map(|matches| matches.marks.clone()).unwrap_or_default();
+    let origins = match preview.shows_source() {
+        true if with_origins => origins(visitor, name, path, revision).await?,
         _ => Vec::new(),
     };
-    let (code, (outline, has_more)) = match instead {
-        "" => render_file(language, file.content.into_bytes(), origins).await?,
-        _ => (None, (Vec::new(), false)),
+    let (code, (outline, has_more)) = match preview.shows_source() {
+        true => render_file(language, file.content.into_bytes(), marks, origins).await?,
+        false => (None, (Vec::new(), false)),
     };
+    let other = links::path(if with_origins { "file" } else { "blame" }, name, path, revision);
     let shown = FilePage {
         path: String::from_utf8_lossy(path).into_owned(),
         about,
         raw: links::path("raw", name, path, revision),
-        blame: links::path(if with_origins { "file" } else { "blame" }, name, path, revision),
+        blame: links::with_query(&other, query),
         has_origins: with_origins,
         history: links::path("history", name, path, revision),
         permalink: links::path(kind, name, path, &file.commit),
+        upstream,
+        tree,
+        finder: Finder::new(name, revision),
+        matches,
+        lookup: (links::path("name", name, path, ""), plain(revision).into_owned()),
         code,
-        instead,
+        preview,
         outline,
         has_more,
         place,
     };
-    page(&shown.place.frame(visitor), &shown)
+    let mut frame = shown.place.frame(visitor);
+    if shown.matches.is_some() {
+        query.clone_into(&mut frame.query);
+    }
+    page(&frame, &shown)
 }
 
 /// Builds the file's markup and outline on blocking threads.
 async fn render_file(
     language: Option<Language>,
     text: Vec<u8>,
+    marks: Vec<Mark>,
     origins: Vec<Html>,
 ) -> Result<(Option<Html>, (Vec<Entry>, bool)), Problem> {
     let text = Arc::new(text);
     let shared = Arc::clone(&text);
     let outline = spawn_blocking(move || outline::of(language, &shared));
-    let (shared, stop) = (Arc::clone(&text), Arc::new(AtomicUsize::new(0)));
+    let is_long = text.len() > MAX_PARSED;
+    let (shared, stop) = (Arc::clone(&text), Arc::new(AtomicUsize::new(usize::from(is_long))));
     let stopped = Arc::clone(&stop);
     let name = language.map_or("", Language::name);
     let coloured = spawn_blocking(move || colours(name, &shared, &stopped));
     let styles = colours_or_none(coloured, &stop).await;
     let code = spawn_blocking(move || {
-        code_of_file(&Code { text: &text, styles: &styles, marks: &[] }, &origins)
+        code_of_file(&Code { text: &text, styles: &styles, marks: &marks }, &origins)
     });
     let code = code.await.map_err(|error| {
         tracing::error!(%error, "a file cannot be shown");
@@ -291,7 +406,7 @@ async fn render_file(
     Ok((Some(code), outline.await.unwrap_or_default()))
 }
 
-/// Waits for the highlighting. If it takes too long or fails, the text gets no colours.
+/// Waits for the highlighting. If it fails, the text gets no colours.
 async fn colours_or_none(mut coloured: JoinHandle<Styles>, stop: &AtomicUsize) -> Styles {
     tokio::select! {
         styles = &mut coloured => return styles.unwrap_or_default(),

@@ -52,6 +52,8 @@ pub struct Frame {
     /// The query in the search box.
     pub query: String,
     pub name: Option<String>,
+    /// The tenant and principal, whose recent searches the browser keeps.
+    pub visitor: String,
     pub links: Vec<Link>,
     pub has_search: bool,
     /// Whether results appear on this page while a query is typed.
@@ -97,6 +99,7 @@ impl Visitor {
         Frame {
             title: plain(title).into_owned(),
             name: signs_in.then(|| self.caller.principal.clone()),
+            visitor: format!("{}/{}", self.caller.tenant, self.caller.principal),
             links: links.map(|(to, name, _)| Link { to, name, is_here: false }).collect(),
             has_search: true,
             ..Frame::default()

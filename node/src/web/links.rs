@@ -10,6 +10,23 @@ pub fn search(query: &str) -> String {
     format!("/search?q={}", value(query))
 }
 
+/// Maximum length of an escaped query in a link to a file. Each line of a result repeats it.
+const MAX_CARRIED_QUERY: usize = 300;
+
+/// Adds a query to the URL of a file's page, which then marks its matches.
+pub fn with_query(page: &str, query: &str) -> String {
+    let query = value(query.trim());
+    if query.is_empty() || query.len() > MAX_CARRIED_QUERY {
+        return page.to_owned();
+    }
+    with(page, &format!("q={query}"))
+}
+
+/// Links to all results of a query as CSV.
+pub fn export(query: &str) -> String {
+    format!("/search.csv?q={}", value(query))
+}
+
 /// Links to the sign-in, which then returns to `page`.
 pub fn sign_in(page: &str) -> String {
     match page {
@@ -27,9 +44,18 @@ pub fn page_of(list: &str, cursor: Option<&str>) -> String {
     }
 }
 
+/// Adds parameters, which are escaped already, to a URL.
+pub fn with(page: &str, parameters: &str) -> String {
+    format!("{page}{}{parameters}", if page.contains('?') { '&' } else { '?' })
+}
+
 /// Links to a tab of a repository, such as `events`.
 pub fn part_of(name: &str, part: &str) -> String {
     format!("{}{SEPARATOR}{part}", repository(name))
+}
+
+pub fn commit(name: &str, id: &str) -> String {
+    part_of(name, &format!("commit/{}", value(id)))
 }
 
 /// Accepts only HTTP and HTTPS URLs, since the URL comes from a forge.

@@ -7,34 +7,53 @@
 mod assets;
 mod audit;
 mod base_path;
+mod branches;
 mod cluster;
 mod code;
+mod commits;
 mod cookies;
+mod counts;
 mod credentials;
+mod diff;
+mod draft;
 mod errors;
+mod excerpt;
+mod export;
 mod facets;
 mod files;
 mod filters;
+mod finder;
 mod frame;
+mod fuzzy;
 mod help;
 mod highlight;
 mod history;
+mod hunks;
 mod links;
+mod matches;
+mod names;
 mod open_search;
 mod outline;
 mod phrase;
 mod policies;
+mod preview;
 pub mod query;
 mod repositories;
 mod requests;
 mod results;
+mod scope;
 mod search;
+mod searches;
 mod sign_in;
+mod signature;
+mod snippets;
 mod suggest;
+mod switches;
 mod text;
 mod tokens;
+mod tree;
+mod upstream;
 mod visitor;
-mod words;
 
 use std::sync::Arc;
 
@@ -67,6 +86,8 @@ fn pages(api: Router<Arc<AppState>>, state: Arc<AppState>) -> Router<Arc<AppStat
     let for_visitors = Router::new()
         .route("/", get(search::home))
         .route("/search", get(search::search))
+        .route("/search.csv", get(export::csv))
+        .route("/excerpt/{*file}", get(excerpt::lines))
         .route("/suggest", get(suggest::suggest))
         .route("/help", get(search::help))
         .route("/help/{*page}", get(help::page))

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use aeterna_index::query::tree::{ResultType, Select};
 use aeterna_index::query::{AlertCode, ParseOptions, Query, parse};
 
 use crate::http::search::AnyLanguage;
@@ -67,6 +68,16 @@ impl Narrowed {
         Self { query, is_or }
     }
 
+    /// Returns the filters of the query that are not negated.
+    pub fn choices(&self) -> Vec<Choice<'_>> {
+        // Parentheses would be text.
+        if self.query.to_ascii_lowercase().contains("patterntype:phrase") {
+            return Vec::new();
+        }
+        let is_wanted = |choice: &Choice| choice.terms.iter().all(|term| !term.starts_with('-'));
+        choices(&self.query).into_iter().filter(is_wanted).collect()
+    }
+
     /// Returns the query with one more filter.
     pub fn with(&self, filter: &str) -> String {
         let simple = format!("{} {filter}", self.query);
@@ -85,27 +96,136 @@ pub fn filter(name: &str, value: &str) -> String {
     format!("{name}:\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// Returns the removable filters that apply to the whole query.
-pub fn filters(query: &str) -> Vec<Filter> {
-    let words = words(query);
-    if words.iter().any(|word| &query[word.clone()] == "OR") {
+/// Returns the qualifier of a filter by its main name, and its value without quotes.
+pub fn name_and_value(filter: &str) -> Option<(String, String)> {
+    let (name, value) = filter.split_once(':')?;
+    let name = match name.to_ascii_lowercase().as_str() {
+        "r" => "repo".to_owned(),
+        "l" | "language" => "lang".to_owned(),
+        "b" | "branch" => "rev".to_owned(),
+        "symbol" => "sym".to_owned(),
+        "user" => "org".to_owned(),
+        other => other.to_owned(),
+    };
+    let Some(quoted) = value.strip_prefix('"') else { return Some((name, value.to_owned())) };
+    let quoted = quoted.strip_suffix('"').unwrap_or(quoted);
+    Some((name, quoted.replace("\\\"", "\"").replace("\\\\", "\\")))
+}
+
+/// Filters of which one must hold for the whole query: `lang:Go`, or `(lang:Go OR lang:C)`.
+pub struct Choice<'q> {
+    query: &'q str,
+    place: Range<usize>,
+    pub terms: Vec<&'q str>,
+}
+
+impl Choice<'_> {
+    /// Returns the query with other filters, or none, in the place of these.
+    pub fn replaced(&self, terms: &[&str]) -> String {
+        let instead = match terms {
+            [] | [_] => terms.concat(),
+            _ => format!("({})", terms.join(" OR ")),
+        };
+        let (before, after) = (&self.query[..self.place.start], &self.query[self.place.end..]);
+        let parts = [before.trim(), &instead, after.trim()];
+        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns the query without one of these filters.
+    pub fn without(&self, term: &str) -> String {
+        let others: Vec<&str> = self.terms.iter().copied().filter(|one| *one != term).collect();
+        self.replaced(&others)
+    }
+}
+
+fn choices(query: &str) -> Vec<Choice<'_>> {
+    let places = words(query);
+    let word = |at: usize| places.get(at).map_or("", |place| &query[place.clone()]);
+    if (0..places.len()).any(|at| word(at) == "OR") {
         return Vec::new();
     }
-    let is_filter = |word: &Range<usize>| {
-        let word = query[word.clone()].trim_start_matches('-');
-        word.split_once(':').is_some_and(|(name, value)| {
-            !value.is_empty() && FILTERS.iter().any(|filter| filter.eq_ignore_ascii_case(name))
-        })
+    // Removing an operand would leave its operator behind.
+    let is_operand = |at: usize| {
+        word(at + 1) == "AND"
+            || at.checked_sub(1).is_some_and(|at| matches!(word(at), "AND" | "NOT"))
     };
-    let without = |word: &Range<usize>| {
-        let (before, after) = (query[..word.start].trim_end(), query[word.end..].trim_start());
-        let space = if before.is_empty() || after.is_empty() { "" } else { " " };
-        format!("{before}{space}{after}").trim().to_owned()
+    let free = places.iter().enumerate().filter(|(at, _)| !is_operand(*at));
+    free.filter_map(|(at, place)| {
+        Some(Choice { query, place: place.clone(), terms: alternatives(word(at))? })
+    })
+    .collect()
+}
+
+/// Returns the filters of a word that is one filter, or several with `OR` in parentheses.
+fn alternatives(word: &str) -> Option<Vec<&str>> {
+    let Some(inner) = word.strip_prefix('(').and_then(|word| word.strip_suffix(')')) else {
+        return is_filter(word).then(|| vec![word]);
     };
-    let filters = words.iter().filter(|word| is_filter(word));
+    let all: Vec<&str> = words(inner).into_iter().map(|place| &inner[place]).collect();
+    let terms: Vec<&str> = all.iter().copied().step_by(2).collect();
+    let are_joined = all.len() % 2 == 1 && all.iter().skip(1).step_by(2).all(|word| *word == "OR");
+    (are_joined && terms.iter().all(|term| is_filter(term))).then_some(terms)
+}
+
+fn is_filter(word: &str) -> bool {
+    word.trim_start_matches('-').split_once(':').is_some_and(|(name, value)| {
+        !value.is_empty() && FILTERS.iter().any(|filter| filter.eq_ignore_ascii_case(name))
+    })
+}
+
+/// Returns the removable filters that apply to the whole query.
+pub fn filters(query: &str) -> Vec<Filter> {
+    let mut filters = Vec::new();
+    for choice in choices(query) {
+        for term in &choice.terms {
+            filters.push(Filter { text: (*term).to_owned(), without: choice.without(term) });
+        }
+    }
     filters
-        .map(|word| Filter { text: query[word.clone()].to_owned(), without: without(word) })
-        .collect()
+}
+
+/// Returns the query without a setting such as `case:yes`, if it has it.
+pub fn without(query: &str, setting: &str) -> Option<String> {
+    let is_it = |place: &Range<usize>| query[place.clone()].eq_ignore_ascii_case(setting);
+    let place = words(query).into_iter().find(is_it)?;
+    Some(Choice { query, place, terms: Vec::new() }.replaced(&[]))
+}
+
+/// Returns the words of a query that are no filters.
+pub fn terms(query: &str) -> Vec<&str> {
+    let all = words(query).into_iter().map(|place| &query[place]);
+    all.filter(|word| alternatives(word).is_none()).collect()
+}
+
+/// Returns the filters of a query that name repositories or their owners, as a query.
+pub fn scope(query: &str) -> String {
+    let names_repositories = |term: &&str| {
+        name_and_value(term.trim_start_matches('-'))
+            .is_some_and(|(name, _)| matches!(name.as_str(), "repo" | "org"))
+    };
+    let all = choices(query).into_iter();
+    let all = all.filter(|choice| choice.terms.iter().all(names_repositories));
+    all.map(|choice| &query[choice.place]).collect::<Vec<_>>().join(" ")
+}
+
+/// What the count of documents in an answer counts, and what its results are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Counting {
+    Documents,
+    /// `type:repo`: both are repositories.
+    Repositories,
+    /// `select:repo`: the results are the repositories of the counted documents.
+    DocumentsOfRepositories,
+}
+
+pub fn counting(query: &str) -> Counting {
+    match parsed(query).map(|query| query.options) {
+        Some(options) if options.result_type == ResultType::Repository => Counting::Repositories,
+        Some(options) if options.select == Some(Select::Repository) => {
+            Counting::DocumentsOfRepositories
+        }
+        _ => Counting::Documents,
+    }
 }
 
 /// Splits a query at spaces outside of quotes and parentheses.
@@ -182,6 +302,25 @@ mod tests {
         );
         assert_eq!(of("a OR b lang:go"), []);
         assert_eq!(of("(a lang:go) std::x foo:bar lang:"), []);
+        assert_eq!(of("a NOT lang:go b AND repo:c"), []);
+        assert_eq!(
+            of("a (l:go OR lang:\"B C\") d"),
+            [pair("l:go", "a lang:\"B C\" d"), pair("lang:\"B C\"", "a l:go d")]
+        );
+    }
+
+    #[test]
+    fn a_filter_is_read_as_it_was_written() {
+        for value in ["C#", "A \"b\" <c@d>", "a\\", "\\\""] {
+            let read = name_and_value(&filter("L", value));
+            assert_eq!(read, Some(("lang".to_owned(), value.to_owned())));
+        }
+    }
+
+    #[test]
+    fn the_scope_has_only_filters_of_repositories() {
+        let query = "x (r:a OR repo:b) lang:go -org:c (repo:d OR lang:c)";
+        assert_eq!((&*scope(query), terms(query)), ("(r:a OR repo:b) -org:c", vec!["x"]));
     }
 
     #[test]

@@ -8,9 +8,11 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 
+use super::draft::{Draft, without_secret};
 use super::files::listed;
-use super::frame::{Form, Pages, page};
+use super::frame::{Form, Pages, page_with_status};
 use super::links::Target;
+use super::preview::{Location, Readme, readme};
 use super::query::filter;
 use super::visitor::Visitor;
 use super::{filters, links, text};
@@ -104,11 +106,20 @@ struct ListPage {
     repositories: Vec<RepositoryView>,
     pages: Pages,
     may_add: bool,
+    draft: Draft,
 }
 
 pub async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<ListParameters>,
+) -> Result<Response, Problem> {
+    list_page(&visitor, wanted, Draft::default()).await
+}
+
+async fn list_page(
+    visitor: &Visitor,
+    wanted: ListParameters,
+    draft: Draft,
 ) -> Result<Response, Problem> {
     let mut filter = format!("?name={}", links::value(&wanted.name));
     if !wanted.state.is_empty() {
@@ -121,13 +132,18 @@ pub async fn list(
     let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
     let repositories: Vec<RepositoryView> =
         found.repositories.into_iter().map(RepositoryView::new).collect();
-    let is_live = repositories.iter().any(RepositoryView::is_busy);
+    // A refresh would empty the form.
+    let is_live = !draft.is_refused() && repositories.iter().any(RepositoryView::is_busy);
     let frame = visitor.frame("Repositories").at("/repositories").live(is_live);
     let may_add = visitor.may(Action::AddRepository);
     // The list omits repositories that are being removed.
     let states = Stage::ALL.into_iter().filter(|stage| *stage != Stage::Removing);
     let states = states.map(Stage::as_str).collect();
-    page(&frame, &ListPage { wanted, states, repositories, pages, may_add })
+    page_with_status(
+        draft.status(),
+        &frame,
+        &ListPage { wanted, states, repositories, pages, may_add, draft },
+    )
 }
 
 #[derive(Deserialize)]
@@ -149,8 +165,14 @@ pub async fn add(visitor: Visitor, Form(form): Form<AddForm>) -> Result<Response
         name: None,
         branches: globs_of(&form.branches),
     };
-    let added: Repository = visitor.post("/api/v1/repos", &request).await?;
-    Ok(Redirect::to(&links::repository(&added.name)).into_response())
+    match visitor.post::<Repository>("/api/v1/repos", &request).await {
+        Ok(added) => Ok(Redirect::to(&links::repository(&added.name)).into_response()),
+        Err(problem) => {
+            let url = without_secret(&request.url);
+            let draft = Draft::refused(problem, &[("url", &url), ("branches", &form.branches)])?;
+            list_page(&visitor, ListParameters::default(), draft).await
+        }
+    }
 }
 
 #[derive(Deserialize)]
@@ -170,8 +192,13 @@ pub async fn change(visitor: Visitor, uri: Uri, request: Request) -> Result<Resp
             name: Some(form.name.trim().to_owned()),
             branches: Some(globs_of(&form.branches)),
         };
-        let changed: Repository = visitor.patch(&links::api(&name, ""), &change).await?;
-        return Ok(Redirect::to(&links::repository(&changed.name)).into_response());
+        return match visitor.patch::<Repository>(&links::api(&name, ""), &change).await {
+            Ok(changed) => Ok(Redirect::to(&links::repository(&changed.name)).into_response()),
+            Err(problem) => {
+                let values = [("name", &*form.name), ("branches", &*form.branches)];
+                overview_with(&visitor, &name, Draft::refused(problem, &values)?).await
+            }
+        };
     }
     let (method, part) = match &*part {
         "sync" | "reindex" | "archive" | "restore" => (Method::POST, &*part),
@@ -195,11 +222,13 @@ struct Overview {
     tab: &'static str,
     revisions: Vec<(String, String, String)>,
     folder: Option<super::files::Folder>,
+    readme: Option<Readme>,
     may_sync: bool,
     may_archive: bool,
     may_set: bool,
     /// Branch globs, formatted for the form.
     globs: String,
+    draft: Draft,
     events: Vec<(String, Event)>,
     files: Vec<(NotIndexedFile, String)>,
     pages: Pages,
@@ -209,13 +238,21 @@ struct Overview {
 const MAX_BRANCHES: usize = 100;
 
 pub async fn overview(visitor: &Visitor, name: &str) -> Result<Response, Problem> {
+    overview_with(visitor, name, Draft::default()).await
+}
+
+async fn overview_with(visitor: &Visitor, name: &str, draft: Draft) -> Result<Response, Problem> {
     let repository: Repository = visitor.get(&links::api(name, "")).await?;
     let folder = match repository.revisions.is_empty() || repository.state == "archived" {
         true => None,
         // While the shard moves to another node, the page omits the folder.
         false => listed(visitor, name, b"", "").await.ok(),
     };
-    let overview = Overview { folder, ..Overview::new(visitor, repository, "") };
+    let readme = match &folder {
+        Some(folder) => readme(visitor, Location::new(name, b"", ""), &folder.entries).await,
+        None => None,
+    };
+    let overview = Overview { folder, readme, draft, ..Overview::new(visitor, repository, "") };
     overview.page(visitor)
 }
 
@@ -263,6 +300,8 @@ impl Overview {
             shown: RepositoryView::new(repository),
             tab,
             folder: None,
+            readme: None,
+            draft: Draft::default(),
             events: Vec::new(),
             files: Vec::new(),
             pages: Pages::default(),
@@ -270,8 +309,9 @@ impl Overview {
     }
 
     fn page(&self, visitor: &Visitor) -> Result<Response, Problem> {
-        let frame = visitor.frame(&self.shown.about.name).live(self.shown.is_busy());
+        let is_live = self.shown.is_busy() && !self.draft.is_refused();
+        let frame = visitor.frame(&self.shown.about.name).live(is_live);
         let query = format!("{} ", super::query::filter("repo", &self.shown.about.name));
-        page(&super::frame::Frame { query, ..frame }, self)
+        page_with_status(self.draft.status(), &super::frame::Frame { query, ..frame }, self)
     }
 }

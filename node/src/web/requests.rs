@@ -6,7 +6,8 @@ use axum::extract::Path;
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 
-use super::frame::{Form, Pages, page};
+use super::draft::{Draft, without_secret};
+use super::frame::{Form, Pages, page_with_status};
 use super::repositories::nothing;
 use super::visitor::Visitor;
 use super::{links, text};
@@ -52,11 +53,20 @@ struct ListPage {
     states: [&'static str; 4],
     requests: Vec<RequestView>,
     pages: Pages,
+    draft: Draft,
 }
 
 pub async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<ListParameters>,
+) -> Result<Response, Problem> {
+    list_page(&visitor, wanted, Draft::default()).await
+}
+
+async fn list_page(
+    visitor: &Visitor,
+    wanted: ListParameters,
+    draft: Draft,
 ) -> Result<Response, Problem> {
     let filter = match wanted.state.as_str() {
         "" => String::new(),
@@ -68,7 +78,11 @@ pub async fn list(
     let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
     let requests = found.requests.into_iter().map(RequestView::from).collect();
     let frame = visitor.frame("Requests").at("/requests");
-    page(&frame, &ListPage { wanted, states: STATES, requests, pages })
+    page_with_status(
+        draft.status(),
+        &frame,
+        &ListPage { wanted, states: STATES, requests, pages, draft },
+    )
 }
 
 #[derive(Deserialize)]
@@ -80,8 +94,14 @@ pub struct RequestForm {
 pub async fn create(visitor: Visitor, Form(form): Form<RequestForm>) -> Result<Response, Problem> {
     let url = form.url.trim().to_owned();
     let request = CreateRequest { url, name: None, branches: Vec::new(), reason: form.reason };
-    let made: RepositoryRequest = visitor.post("/api/v1/requests", &request).await?;
-    Ok(Redirect::to(&format!("/requests/{}", made.id)).into_response())
+    match visitor.post::<RepositoryRequest>("/api/v1/requests", &request).await {
+        Ok(made) => Ok(Redirect::to(&format!("/requests/{}", made.id)).into_response()),
+        Err(problem) => {
+            let url = without_secret(&request.url);
+            let draft = Draft::refused(problem, &[("url", &url), ("reason", &request.reason)])?;
+            list_page(&visitor, ListParameters::default(), draft).await
+        }
+    }
 }
 
 #[derive(Template)]
@@ -91,17 +111,23 @@ struct RequestPage {
     may_approve: bool,
     may_reject: bool,
     is_own: bool,
+    draft: Draft,
 }
 
 pub async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {
+    request_page(&visitor, &id, Draft::default()).await
+}
+
+async fn request_page(visitor: &Visitor, id: &str, draft: Draft) -> Result<Response, Problem> {
     let about: RepositoryRequest =
-        visitor.get(&format!("/api/v1/requests/{}", links::value(&id))).await?;
+        visitor.get(&format!("/api/v1/requests/{}", links::value(id))).await?;
     let [may_approve, may_reject] = [Action::ApproveRepository, Action::RejectRepository]
         .map(|action| visitor.may_decide(action, &about));
     let is_own = about.requested_by == visitor.caller.principal;
     let is_live = about.state == "approved" && !about.added && about.error.is_none();
-    let frame = visitor.frame("Request").at("/requests").live(is_live);
-    page(&frame, &RequestPage { request: about.into(), may_approve, may_reject, is_own })
+    let frame = visitor.frame("Request").at("/requests").live(is_live && !draft.is_refused());
+    let shown = RequestPage { request: about.into(), may_approve, may_reject, is_own, draft };
+    page_with_status(shown.draft.status(), &frame, &shown)
 }
 
 /// `decision` is the name of the button that was pressed.
@@ -119,9 +145,13 @@ pub async fn decide(
 ) -> Result<Response, Problem> {
     let decisions = ["approve", "reject", "cancel"];
     let decision = decisions.into_iter().find(|one| *one == form.decision).ok_or_else(nothing)?;
-    let id = links::value(&id);
+    let page = format!("/requests/{}", links::value(&id));
     let body = DecisionRequest { comment: form.comment };
-    let _: RepositoryRequest =
-        visitor.post(&format!("/api/v1/requests/{id}/{decision}"), &body).await?;
-    Ok(Redirect::to(&format!("/requests/{id}")).into_response())
+    match visitor.post::<RepositoryRequest>(&format!("/api/v1{page}/{decision}"), &body).await {
+        Ok(_) => Ok(Redirect::to(&page).into_response()),
+        Err(problem) => {
+            let draft = Draft::refused(problem, &[("comment", &body.comment)])?;
+            request_page(&visitor, &id, draft).await
+        }
+    }
 }

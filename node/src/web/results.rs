@@ -1,21 +1,27 @@
 //! Prepares search results for the page.
 
 use aeterna_index::query::regex::escaped;
+use aeterna_index::search;
 
-use super::code::{Code, Mark, marked};
+use super::code::{Mark, marked};
+use super::facets::documents_of;
 use super::frame::Html;
-use super::query::{Narrowed, filter};
-use super::words::colours;
+use super::query::{Filter, Narrowed, filter, filters, name_and_value};
+use super::snippets::{Line, Room, Snippets, definition};
 use super::{links, text};
 use crate::api::bytes_of;
-use crate::api::search::{Chunk, ForgePage, ResultType, SearchResult, Symbol};
+use crate::api::search::{Count, ForgePage, Relation, ResultType, SearchResult};
 
-/// Chunks of a file that are visible before it is unfolded.
-const SHOWN_CHUNKS: usize = 4;
-/// Lines of a file that are visible before it is unfolded, if the page has other files.
-const SHOWN_LINES: usize = 12;
+/// Lines that each file may have, however many files a page has.
+const FILE_LINES: usize = 12;
 /// Lines per page, shared by its files: few enough to render at each keystroke.
 const PAGE_LINES: usize = 360;
+/// Bytes of HTML for the results of a page. With the facets and the frame, it stays below 150 KB.
+pub const PAGE_BYTES: usize = 100_000;
+/// Bytes of lines that each file may have while the page has any left.
+const FILE_BYTES: usize = 1_500;
+/// Bytes of the markup around a file's lines, without names and the query.
+const HEADING_BYTES: usize = 480;
 /// Maximum number of branch names shown for a file.
 const SHOWN_BRANCHES: usize = 3;
 
@@ -25,6 +31,8 @@ pub struct Group {
     pub link: String,
     /// The description from the forge, in searches for repositories.
     pub description: Option<String>,
+    /// The number of its matching files and a link to them, in searches for repositories.
+    pub matching: Option<(String, String)>,
     pub files: Vec<Hit>,
 }
 
@@ -37,6 +45,10 @@ pub struct Hit {
     pub path: Html,
     /// Language, number of matches and branches.
     pub about: Vec<String>,
+    /// The commit from which the script reads more lines; empty if the result is no file.
+    pub commit: String,
+    /// Link to the commit that last changed the file, if the query is about that change.
+    pub last_change: Option<String>,
     /// The visible chunks.
     pub chunks: Vec<Vec<Line>>,
     /// The folded chunks.
@@ -47,41 +59,39 @@ pub struct Hit {
     pub all: Option<String>,
 }
 
-pub struct Line {
-    pub number: u64,
-    /// Link to the line on the file's page.
-    pub link: String,
-    pub code: Html,
-    /// The kind of definition whose name matches in this line.
-    pub defines: Option<String>,
-    /// Whether the line was truncated.
-    pub is_cut: bool,
-}
-
-/// Groups consecutive results by repository, in rank order.
-pub fn groups(query: &str, results: Vec<SearchResult>) -> Vec<Group> {
-    group(query, results, false)
+/// Groups consecutive results by repository, in rank order. Their HTML takes about `bytes` at most.
+pub fn groups(query: &str, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+    group(query, results, bytes, false)
 }
 
 /// Groups the related results of a question like [`groups`].
-pub fn passages(question: &str, related: Vec<SearchResult>) -> Vec<Group> {
-    group(question, related, true)
+pub fn passages(question: &str, related: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
+    group(question, related, bytes, true)
 }
 
-fn group(query: &str, results: Vec<SearchResult>, is_passage: bool) -> Vec<Group> {
+fn group(query: &str, results: Vec<SearchResult>, bytes: usize, is_passage: bool) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     let narrowed = (results.len() > 1).then(|| Narrowed::new(query));
-    let most = (PAGE_LINES / results.len().max(1)).max(SHOWN_LINES);
-    for result in results {
+    let lines = (PAGE_LINES / results.len().max(1)).max(FILE_LINES);
+    let in_links = 2 * links::value(query).len();
+    let heading = |result: &SearchResult| {
+        HEADING_BYTES + in_links + 4 * (result.repository.len() + result.path.len())
+    };
+    let mut left = bytes.saturating_sub(results.iter().map(heading).sum());
+    for (files_left, result) in (1..=results.len()).rev().zip(results) {
         let is_same = |group: &&mut Group| group.repository == result.repository;
+        let share = (left / files_left).max(FILE_BYTES.min(left));
+        let mut room = Room { lines, bytes: share };
         let hit = (result.kind != ResultType::Repository)
-            .then(|| hit(&result, narrowed.as_ref(), most, is_passage));
+            .then(|| hit(&result, query, narrowed.as_ref(), &mut room, is_passage));
+        left -= share - room.bytes;
         if let Some(group) = groups.last_mut().filter(is_same) {
             group.files.extend(hit);
             continue;
         }
         let link = links::repository(&result.repository);
         groups.push(Group {
+            matching: matching(query, &result),
             repository: result.repository,
             link,
             description: result.description,
@@ -91,8 +101,29 @@ fn group(query: &str, results: Vec<SearchResult>, is_passage: bool) -> Vec<Group
     groups
 }
 
-/// Prepares a file with at most `most` lines. `narrowed` is the query if the page has other files.
-fn hit(result: &SearchResult, narrowed: Option<&Narrowed>, most: usize, is_passage: bool) -> Hit {
+fn matching(query: &str, result: &SearchResult) -> Option<(String, String)> {
+    if result.kind != ResultType::Repository || result.match_count == 0 {
+        return None;
+    }
+    let is_reduction = |one: &Filter| {
+        name_and_value(&one.text)
+            .is_some_and(|(name, value)| matches!(&*name, "select" | "type") && value == "repo")
+    };
+    let files = filters(query).into_iter().find(is_reduction)?.without;
+    let (one, several) = documents_of(search::about(&files));
+    let count = Count { value: result.match_count, relation: Relation::Eq };
+    let query = Narrowed::new(&files).with(&filter("repo", &result.repository));
+    Some((text::counted(count, one, several), links::search(&query)))
+}
+
+/// Prepares a file whose lines fit the room. `narrowed` is the query if the page has other files.
+fn hit(
+    result: &SearchResult,
+    query: &str,
+    narrowed: Option<&Narrowed>,
+    room: &mut Room,
+    is_passage: bool,
+) -> Hit {
     let path = bytes_of(&result.path, result.path_base64.as_deref());
     let revision = result.branches.first().map_or("", String::as_str);
     let marks: Vec<Mark> = result
@@ -102,65 +133,39 @@ fn hit(result: &SearchResult, narrowed: Option<&Narrowed>, most: usize, is_passa
         .collect();
     let (page, name) = match &result.page {
         Some(page) => (links::forge(&page.url), marked(page.title.as_bytes(), &[])),
-        None => (links::path("file", &result.repository, &path, revision), marked(&path, &marks)),
+        None => {
+            let file = links::path("file", &result.repository, &path, revision);
+            (links::with_query(&file, query), marked(&path, &marks))
+        }
     };
     let language = result.language.as_deref().unwrap_or_default();
-    let lines = |chunk: &Chunk, most| lines(chunk, &page, language, most);
-    let (mut chunks, more, is_cut) = chosen(&result.chunks, narrowed.is_none(), most, lines);
+    let snippets = Snippets { page: &page, language, is_passage, may_fold: narrowed.is_some() };
+    let (mut chunks, more, is_cut) = snippets.chosen(&result.chunks, room);
     if chunks.is_empty() {
         chunks.extend(result.symbol.as_ref().map(|symbol| vec![definition(symbol, &page)]));
     }
-    let first = chunks.iter().flatten().find(|line| line.code.0.contains("<mark"));
+    let first = chunks.iter().flatten().find(|line| line.is_match);
     let is_cut = is_cut || result.ranges_cut;
     let is_file = result.page.is_none() && result.path_base64.is_none();
     let all = narrowed.filter(|_| is_cut && is_file).map(|narrowed| {
         let path = format!("path:/^{}$/", escaped(&result.path));
         links::search(&narrowed.with(&format!("{} {path}", filter("repo", &result.repository))))
     });
+    let has_last_change =
+        result.page.is_none() && ["updated:", "author:"].iter().any(|name| query.contains(name));
     Hit {
         is_passage,
+        last_change: has_last_change
+            .then(|| links::path("last-change", &result.repository, &path, revision)),
         link: first.map_or_else(|| page.clone(), |line| line.link.clone()),
         path: name,
         about: about(result, is_passage),
+        commit: result.commit.clone(),
         chunks,
         more,
         is_cut,
         all,
     }
-}
-
-/// Returns the visible chunks, the folded chunks, and whether some were left out. Definitions are
-/// preferred if not all fit.
-fn chosen(
-    found: &[Chunk],
-    is_alone: bool,
-    most: usize,
-    lines: impl Fn(&Chunk, usize) -> Vec<Line>,
-) -> (Vec<Vec<Line>>, Vec<Vec<Line>>, bool) {
-    let mut order: Vec<&Chunk> = found.iter().collect();
-    order.sort_by_key(|chunk| chunk.symbols.is_empty());
-    let (mut chunks, mut more, mut count) = (Vec::new(), Vec::new(), 0);
-    for chunk in order {
-        let mut lines = lines(chunk, most - count);
-        let place = match is_alone {
-            true => most,
-            false if chunks.len() < SHOWN_CHUNKS => SHOWN_LINES.saturating_sub(count),
-            false => 0,
-        };
-        let folded = lines.split_off(lines.len().min(place));
-        count += lines.len() + folded.len();
-        chunks.push(lines);
-        more.push(folded);
-        if count == most {
-            break;
-        }
-    }
-    for chunks in [&mut chunks, &mut more] {
-        chunks.retain(|lines| !lines.is_empty());
-        chunks.sort_by_key(|lines| lines.first().map(|line| line.number));
-    }
-    let all: usize = found.iter().map(|chunk| chunk.content.lines().count()).sum();
-    (chunks, more, all > count)
 }
 
 fn about(result: &SearchResult, is_passage: bool) -> Vec<String> {
@@ -190,81 +195,13 @@ fn about_page(page: &ForgePage) -> Vec<String> {
     about
 }
 
-/// Makes a line for a definition whose content is not in the response.
-fn definition(symbol: &Symbol, page: &str) -> Line {
-    let name = symbol.name.as_bytes();
-    let mark = Mark { range: 0..name.len(), is_definition: true };
-    let number = u64::from(symbol.range.start.line);
-    Line {
-        number,
-        link: line_of(page, number),
-        code: marked(name, &[mark]),
-        defines: Some(described(symbol)),
-        is_cut: false,
-    }
-}
-
-/// Links to a line of a file. Pages on a forge have no line anchors.
-fn line_of(page: &str, number: u64) -> String {
-    if page.starts_with('/') { format!("{page}#L{number}") } else { page.to_owned() }
-}
-
-fn described(symbol: &Symbol) -> String {
-    match &symbol.container {
-        Some(container) => format!("{} of {container}", symbol.kind),
-        None => symbol.kind.clone(),
-    }
-}
-
-/// Renders the first `most` lines of a chunk.
-fn lines(chunk: &Chunk, page: &str, language: &str, most: usize) -> Vec<Line> {
-    let chunk = chunk.readable();
-    let mut content = bytes_of(&chunk.content, chunk.content_base64.as_deref());
-    let end = content.split_inclusive(|byte| *byte == b'\n').take(most).map(<[u8]>::len).sum();
-    content.truncate(end);
-    let place = |offset: u64| {
-        usize::try_from(offset.saturating_sub(chunk.start.offset)).unwrap_or(usize::MAX)
-    };
-    let marks: Vec<Mark> = chunk
-        .ranges
-        .iter()
-        .map(|range| Mark {
-            range: place(range.start.offset)..place(range.end.offset),
-            is_definition: chunk.symbols.iter().any(|symbol| {
-                let (name, found) = (symbol.range, range);
-                name.start.offset < found.end.offset && found.start.offset < name.end.offset
-            }),
-        })
-        .collect();
-    let styles = colours(language, &content);
-    let code = Code { text: &content, styles: &styles, marks: &marks };
-    let (mut lines, mut start) = (Vec::new(), 0);
-    for (number, line) in
-        (u64::from(chunk.start.line)..).zip(content.split_inclusive(|byte| *byte == b'\n'))
-    {
-        let text = line.strip_suffix(b"\n").unwrap_or(line);
-        let text = text.strip_suffix(b"\r").unwrap_or(text);
-        let mut shown = Html::default();
-        code.write(start..start + text.len(), &mut shown);
-        let defined = chunk.symbols.iter().find(|one| u64::from(one.range.start.line) == number);
-        lines.push(Line {
-            number,
-            link: line_of(page, number),
-            code: shown,
-            defines: defined.map(described),
-            is_cut: chunk.cut,
-        });
-        start += line.len();
-    }
-    lines
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
     use serde_json::json;
 
     use super::*;
+    use crate::web::snippets::SHOWN_CHUNKS;
 
     fn result(repository: &str, changes: &serde_json::Value) -> SearchResult {
         let mut result = json!({
@@ -287,10 +224,11 @@ mod tests {
         let groups = groups(
             "main",
             vec![result("o/r", &json!({"chunks": [chunk]})), result("o/r", &json!({}))],
+            PAGE_BYTES,
         );
         assert_eq!((groups.len(), groups[0].files.len()), (1, 2));
         let hit = &groups[0].files[0];
-        assert_eq!(hit.link, "/r/o/r/-/file/a/%3Cb%3E.rs?rev=main#L7");
+        assert_eq!(hit.link, "/r/o/r/-/file/a/%3Cb%3E.rs?rev=main&q=main#L7");
         assert_eq!(hit.path.0, "a/<mark>&lt;b&gt;</mark>.rs");
         assert_eq!(hit.about, ["Rust", "2 matches", "main"]);
         let lines = &hit.chunks[0];
@@ -303,7 +241,7 @@ mod tests {
     #[test]
     fn the_order_of_rank_is_kept() {
         let names = ["a/a", "b/b", "b/b", "a/a"];
-        let groups = groups("x", names.map(|name| result(name, &json!({}))).into());
+        let groups = groups("x", names.map(|name| result(name, &json!({}))).into(), PAGE_BYTES);
         let names: Vec<_> =
             groups.iter().map(|group| (&*group.repository, group.files.len())).collect();
         assert_eq!(names, [("a/a", 1), ("b/b", 2), ("a/a", 1)]);
@@ -320,12 +258,12 @@ mod tests {
         let chunks = json!({"chunks": (1..=400).map(line).collect::<Vec<_>>()});
         let shape = |files: usize| {
             let results = (0..files).map(|_| result("o/r", &chunks)).collect();
-            let hit = groups("x OR y", results).swap_remove(0).files.swap_remove(0);
+            let hit = groups("x OR y", results, PAGE_BYTES).swap_remove(0).files.swap_remove(0);
             let count = |chunks: &[Vec<Line>]| chunks.iter().map(Vec::len).sum::<usize>();
             (count(&hit.chunks), count(&hit.more), hit.is_cut, hit.all)
         };
         let results = vec![result("o/r", &chunks), result("o/r", &chunks)];
-        let first = groups("x", results).swap_remove(0).files.swap_remove(0).chunks;
+        let first = groups("x", results, PAGE_BYTES).swap_remove(0).files.swap_remove(0).chunks;
         let numbers: Vec<u64> = first.iter().flatten().map(|line| line.number).collect();
         assert_eq!(numbers, [1, 2, 3, 399], "the definition is among them");
         assert_eq!(shape(1), (PAGE_LINES, 0, true, None));

@@ -2,13 +2,10 @@
 //! response.
 
 use std::convert::Infallible;
-use std::sync::Arc;
-use std::time::Duration;
 
-use aeterna_access::{Action, Caller};
-use aeterna_index::TicketKind;
-use aeterna_index::query::About;
-use aeterna_index::search::{Intent, SearchRequest, about, intent, of_each_kind};
+use aeterna_access::Action;
+use aeterna_index::query::AlertCode;
+use aeterna_index::search::{Intent, SearchRequest, about, intent};
 use aeterna_repo::ListFilter;
 use askama::Template;
 use axum::body::{Body, Bytes};
@@ -18,39 +15,46 @@ use futures_util::{StreamExt, stream};
 use serde::Deserialize;
 
 use super::code::message;
-use super::facets::{Facets, documents_of};
+use super::counts::{facets, others};
+use super::facets::documents_of;
 use super::frame::{Frame, Html, Pages, html, page, render, render_part};
 use super::phrase::{self, Phrase};
-use super::query::{Filter, Narrowed, filters, parts};
-use super::results::{Group, groups, passages};
+use super::query::{Counting, Filter, counting, filters, parts, terms};
+use super::results::{Group, PAGE_BYTES, groups, passages};
+use super::searches::within_limits;
+use super::switches::{Switch, switches};
 use super::visitor::Visitor;
 use super::{filters, links, text};
 use crate::api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
 use crate::api::search::{
-    Alert, Corrected, Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
-    Skipped, Span,
+    Alert, Corrected, Count, Relation, SearchAnswer, SearchParameters, SearchResult, Skipped, Span,
 };
 use crate::http::answer::Collected;
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 use crate::http::repos::visible_repositories;
-use crate::http::search::{request_of, search as run, start};
-use crate::http::{AppState, blocking, related};
+use crate::http::search::request_of;
+use crate::http::{blocking, related};
 
 /// Lines of context above and below a match.
 const CONTEXT: i64 = 1;
 /// Results per page: few enough to render at each keystroke.
 const RESULTS: i64 = 30;
 /// Maximum number of results per page, whatever `count:` says.
-const MAX_RESULTS: usize = 200;
+const MAX_RESULTS: usize = 100;
 /// Maximum number of matches shown for a file.
 const MATCHES: usize = 100;
-/// Time limit for the facets. After it, their counts are lower bounds.
-const FACETS_DEADLINE: Duration = Duration::from_secs(2);
 /// Maximum number of repositories listed on a page without results.
 const LISTED_REPOSITORIES: u32 = 12;
 /// Plain words from which a page with many matches offers to ask them as a question.
 const QUESTION_WORDS: usize = 4;
+/// Words of English sentences that nearly every long file contains, at least as parts of words.
+const COMMON_WORDS: &[&str] = &[
+    "a", "an", "are", "can", "do", "does", "for", "how", "in", "is", "it", "of", "on", "the", "to",
+    "what", "when", "where", "which", "why",
+];
+/// Alerts that a query with an open quote, an open parenthesis or a qualifier without a value gets.
+const HALF_TYPED: [AlertCode; 2] = [AlertCode::LiteralQuery, AlertCode::LooksLikeQualifier];
 /// The template's placeholder for the facets.
 const FACETS_PLACEHOLDER: &str = "<!--facets-->";
 
@@ -85,8 +89,15 @@ struct Results {
     alerts: Vec<Advice>,
     skipped: Vec<Skipped>,
     filters: Vec<(Filter, String)>,
+    switches: Vec<Switch>,
     total: String,
     groups: Vec<Group>,
+    /// The heading behind which the groups are folded, if they match a question by accident.
+    folded: Option<String>,
+    /// A link to all results as CSV.
+    export: Option<String>,
+    /// Whether the query may be half typed. The script then waits for a pause before it shows this.
+    is_doubtful: bool,
     pages: Pages,
     nothing: Option<Nothing>,
     /// A link to the corrected query, and its text, if these are its results.
@@ -160,7 +171,8 @@ pub async fn search(
     let (status, results) = match found(&visitor, &search).await {
         Ok((answer, phrase)) => (StatusCode::OK, shown(&visitor, &search, answer, phrase).await?),
         Err(problem) if problem.status().is_client_error() => {
-            let related = Related::new(&search.q, problem.body().related.clone()).await?;
+            let related =
+                Related::new(&search.q, problem.body().related.clone(), PAGE_BYTES).await?;
             (problem.status(), Results { related, ..Results::refused(&search.q, &problem) })
         }
         Err(problem) => return Err(problem),
@@ -179,16 +191,6 @@ pub async fn search(
     let counted = async move { Bytes::from(facets(&visitor, &query).await) };
     let parts = stream::iter([before]).chain(stream::once(counted)).chain(stream::iter([after]));
     Ok(html(Body::from_stream(parts.map(Ok::<_, Infallible>))))
-}
-
-/// Runs searches on a blocking thread as one search, within the limits of the caller.
-async fn within_limits<T: Send + 'static>(
-    visitor: &Visitor,
-    request: SearchRequest,
-    work: impl FnOnce(&Arc<AppState>, &Caller, &SearchRequest) -> Result<T, Problem> + Send + 'static,
-) -> Result<T, Problem> {
-    let _counted = visitor.state.access.begin(&visitor.caller)?;
-    start(&visitor.state, Arc::clone(&visitor.caller), request, work)?.finish().await
 }
 
 /// Returns a page of results: those of the phrase, if the words occur as one.
@@ -221,90 +223,6 @@ async fn found(
     .await
 }
 
-/// Counts all results of a query.
-async fn counted(visitor: &Visitor, query: &str) -> Result<SearchAnswer, Problem> {
-    let parameters = SearchParameters {
-        q: query.to_owned(),
-        page_size: Some(1),
-        chunks: Some(false),
-        facets: Some(true),
-        ..SearchParameters::default()
-    };
-    let mut request = request_of(&visitor.state, &visitor.caller, parameters)?;
-    request.limits.documents = 1;
-    request.limits.deadline = request.limits.deadline.min(FACETS_DEADLINE);
-    within_limits(visitor, request, |state, caller, request| {
-        let response = run(state, caller, request, &Collected::default())?;
-        Ok(SearchAnswer::new(response, u64::from(state.manager.index().count())))
-    })
-    .await
-}
-
-/// Counts matches in other kinds of documents for a code search, and in each kind for `type:any`.
-async fn others(visitor: &Visitor, query: &str) -> Vec<(About, String, Count)> {
-    if about(query) == About::Any {
-        return of_any(visitor, query).await;
-    }
-    let mut found = Vec::new();
-    let any = About::Tickets(TicketKind::Issue);
-    let has_any = !visitor.state.access.visible(&visitor.caller, any).is_empty();
-    if !has_any || about(query) != About::Code {
-        return found;
-    }
-    for kind in TicketKind::ALL {
-        let query = format!("type:{} {query}", kind.as_str());
-        // The query may be invalid for this kind of document.
-        let Ok(answer) = counted(visitor, &query).await else { continue };
-        if answer.stats.document_count.value > 0 {
-            found.push((About::Tickets(kind), query, answer.stats.document_count));
-        }
-    }
-    found
-}
-
-async fn of_any(visitor: &Visitor, query: &str) -> Vec<(About, String, Count)> {
-    let (Ok(each), mut found) = (of_each_kind(query), Vec::new()) else { return Vec::new() };
-    for (kind, query) in each.queries {
-        let Ok(answer) = counted(visitor, &query).await else { continue };
-        if answer.stats.document_count.value > 0 {
-            found.push((kind, query, answer.stats.document_count));
-        }
-    }
-    found
-}
-
-/// Counts the issues or pull requests that match, by state. `open` includes drafts, `closed` includes merged ones.
-async fn states(visitor: &Visitor, query: &str) -> Vec<(&'static str, Count)> {
-    let states: &[&str] = match about(query) {
-        About::Tickets(TicketKind::Issue) => &["open", "closed"],
-        About::Tickets(TicketKind::PullRequest) => &["open", "draft", "closed", "merged"],
-        About::Tickets(_) | About::Code | About::Any => &[],
-    };
-    let (narrowed, mut found) = (Narrowed::new(query), Vec::new());
-    for state in states {
-        let Ok(answer) = counted(visitor, &narrowed.with(&format!("state:{state}"))).await else {
-            continue;
-        };
-        if answer.stats.document_count.value > 0 {
-            found.push((*state, answer.stats.document_count));
-        }
-    }
-    found
-}
-
-/// Renders the facets. After a failure they are left out, as the page works without them.
-async fn facets(visitor: &Visitor, query: &str) -> String {
-    let rendered = async {
-        let answer = counted(visitor, query).await?;
-        let (states, others) = (states(visitor, query).await, others(visitor, query).await);
-        render_part(&Facets::new(query, answer, states, others))
-    };
-    rendered.await.unwrap_or_else(|problem| {
-        tracing::debug!(detail = problem.detail(), "results are shown without counts");
-        String::new()
-    })
-}
-
 async fn shown(
     visitor: &Visitor,
     search: &Search,
@@ -333,32 +251,49 @@ async fn shown(
     let files = answer.related.len() as u64;
     let is_empty =
         answer.results.is_empty() && search.cursor.is_none() && !(is_question && files > 0);
-    let is_sentence = intent == Intent::Either
-        && search.q.split_whitespace().filter(|word| !word.contains(':')).count() >= QUESTION_WORDS;
+    let words = terms(&search.q);
+    let is_sentence = intent == Intent::Either && words.len() >= QUESTION_WORDS;
     let as_question = (is_sentence && files == 0 && !is_empty)
         .then(|| links::search(&format!("{QUESTION_PREFIX}{}", search.q)));
     let nothing = if is_empty { Some(nothing(visitor, &search.q).await?) } else { None };
     let stats = &answer.stats;
-    let (one, several) = match answer.results.first().map(|result| result.kind) {
-        Some(ResultType::Repository) => ("repository", "repositories"),
-        _ => documents_of(about(&query)),
+    let (one, several) = documents_of(about(&query));
+    let documents = match counting(&query) {
+        _ if is_question => {
+            text::counted(Count { value: files, relation: Relation::Eq }, one, several)
+        }
+        Counting::Documents => text::counted(stats.document_count, one, several),
+        Counting::Repositories => text::counted(stats.document_count, "repository", "repositories"),
+        Counting::DocumentsOfRepositories => {
+            let is_all = search.cursor.is_none() && answer.next_cursor.is_none();
+            let relation = if is_all { stats.document_count.relation } else { Relation::Gte };
+            let count = Count { value: answer.results.len() as u64, relation };
+            text::counted(count, "repository", "repositories")
+        }
     };
-    let documents = match is_question {
-        true => text::counted(Count { value: files, relation: Relation::Eq }, one, several),
-        false => text::counted(stats.document_count, one, several),
-    };
-    let counted = (!answer.results.is_empty() && corrected.is_none()).then(|| query.clone());
-    let related = Related::new(&search.q, answer.related).await?;
+    let has_matches = !answer.results.is_empty();
+    let is_accident = has_matches && files > 0 && apart.is_none() && is_english(&words);
+    let folded = is_accident.then(|| format!("{documents} with all of these words"));
+    let is_half_typed = |alert: &Alert| HALF_TYPED.iter().any(|code| code.as_str() == alert.code);
+    let is_doubtful = !has_matches && files == 0 || answer.alerts.iter().any(is_half_typed);
+    let counted = (has_matches && corrected.is_none()).then(|| query.clone());
+    let export = has_matches.then(|| links::export(&query));
+    let bytes = if has_matches && files > 0 { PAGE_BYTES / 2 } else { PAGE_BYTES };
+    let related = Related::new(&search.q, answer.related, bytes).await?;
     let list = links::search(&query);
     // Highlighting takes a while, and must not block other requests.
-    let groups = blocking::run(move || groups(&query, answer.results)).await?;
+    let groups = blocking::run(move || groups(&query, answer.results, bytes)).await?;
     Ok(Results {
         error: None,
         alerts: answer.alerts.into_iter().map(|alert| Advice::new(&search.q, alert)).collect(),
         skipped: answer.skipped,
         filters: linked(&search.q),
+        switches: switches(&search.q),
         total: format!("{documents} in {:.0} ms", stats.duration_ms.ceil()),
         groups,
+        folded,
+        export,
+        is_doubtful,
         pages: Pages::new(&list, search.cursor.as_deref(), answer.next_cursor.as_deref()),
         nothing,
         corrected,
@@ -367,6 +302,11 @@ async fn shown(
         related,
         counted,
     })
+}
+
+/// Returns whether words read like English rather than like a list of names.
+fn is_english(words: &[&str]) -> bool {
+    words.iter().any(|word| COMMON_WORDS.iter().any(|common| common.eq_ignore_ascii_case(word)))
 }
 
 async fn nothing(visitor: &Visitor, query: &str) -> Result<Nothing, Problem> {
@@ -406,8 +346,12 @@ impl Results {
             alerts: Vec::new(),
             skipped: Vec::new(),
             filters: linked(query),
+            switches: Vec::new(),
             total: String::new(),
             groups: Vec::new(),
+            folded: None,
+            export: None,
+            is_doubtful: true,
             pages: Pages { first: restart, next: None },
             nothing: None,
             corrected: None,
@@ -420,7 +364,11 @@ impl Results {
 }
 
 impl Related {
-    async fn new(query: &str, results: Vec<SearchResult>) -> Result<Option<Self>, Problem> {
+    async fn new(
+        query: &str,
+        results: Vec<SearchResult>,
+        bytes: usize,
+    ) -> Result<Option<Self>, Problem> {
         if results.is_empty() {
             return Ok(None);
         }
@@ -428,7 +376,7 @@ impl Related {
         let prefix = if is_question { "" } else { QUESTION_PREFIX };
         let question = format!("{prefix}{query}");
         let more = (!is_question).then(|| links::search(&question));
-        let groups = blocking::run(move || passages(&question, results)).await?;
+        let groups = blocking::run(move || passages(&question, results, bytes)).await?;
         Ok(Some(Self { groups, more }))
     }
 }

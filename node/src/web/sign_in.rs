@@ -41,6 +41,7 @@ struct SignInPage<'a> {
     to: &'a str,
     start: String,
     failure: Option<String>,
+    is_wrong_token: bool,
 }
 
 /// The state that a cookie holds until the provider redirects the browser back.
@@ -57,17 +58,25 @@ fn local(to: &str) -> &str {
     if is_path && !to.contains('\t') && to.len() <= MAX_RETURN { to } else { "/" }
 }
 
-fn shown(state: &AppState, to: &str, failure: Option<(StatusCode, String)>) -> Response {
+enum Failure {
+    WrongToken,
+    Other(StatusCode, String),
+}
+
+fn shown(state: &AppState, to: &str, failure: Option<Failure>) -> Response {
     let issuer = state.config.openid_issuer.0.as_deref().and_then(|url| Url::parse(url).ok());
     let provider = state
         .access
         .provider()
         .map(|_| issuer.and_then(|url| url.host_str().map(str::to_owned)).unwrap_or_default());
-    let (status, failure) = failure.unzip();
+    let (status, failure, is_wrong_token) = match failure {
+        None => (StatusCode::OK, None, false),
+        Some(Failure::WrongToken) => (StatusCode::UNAUTHORIZED, None, true),
+        Some(Failure::Other(status, text)) => (status, Some(text), false),
+    };
     let start = format!("/auth/start?to={}", links::value(to));
-    let page = SignInPage { provider, to, start, failure };
-    page_with_status(status.unwrap_or(StatusCode::OK), &Frame::alone("Sign in"), &page)
-        .into_response()
+    let page = SignInPage { provider, to, start, failure, is_wrong_token };
+    page_with_status(status, &Frame::alone("Sign in"), &page).into_response()
 }
 
 pub async fn show(
@@ -115,14 +124,13 @@ async fn begin(
 }
 
 fn failed(state: &AppState, to: &str, failure: &SignInFailure) -> Response {
-    let (status, text) = match failure {
-        SignInFailure::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, failure.to_string()),
-        SignInFailure::Missing | SignInFailure::Invalid => (
-            StatusCode::UNAUTHORIZED,
-            "this token is not valid, has expired or was revoked".to_owned(),
-        ),
+    let failure = match failure {
+        SignInFailure::Unavailable => {
+            Failure::Other(StatusCode::SERVICE_UNAVAILABLE, failure.to_string())
+        }
+        SignInFailure::Missing | SignInFailure::Invalid => Failure::WrongToken,
     };
-    shown(state, to, Some((status, text)))
+    shown(state, to, Some(failure))
 }
 
 /// Returns the public URL of a page.
@@ -193,7 +201,7 @@ fn refused(state: &AppState, to: &str, error: &SignInError) -> Response {
         SignInError::Provider(_) => StatusCode::BAD_GATEWAY,
         _ => StatusCode::UNAUTHORIZED,
     };
-    shown(state, to, Some((status, error.to_string())))
+    shown(state, to, Some(Failure::Other(status, error.to_string())))
 }
 
 /// Ends the session, and makes the browser clear its cached pages.

@@ -1,21 +1,42 @@
 //! Completes the current word in the search box.
+//!
+//! Names come from searches and lists on behalf of the visitor, so only from repositories that the
+//! visitor may find.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use aeterna_index::languages::Language;
+use aeterna_index::query::{About, quoted};
+use aeterna_index::search::SearchRequest;
 use axum::Json;
+use axum::http::{StatusCode, header};
+use axum::response::IntoResponse;
 use serde::{Deserialize, Serialize};
 
-use super::links;
-use super::query::filter;
+use super::code::plain;
+use super::facets::values_of;
+use super::query::{filter, name_and_value, scope, terms};
+use super::searches::within_limits;
 use super::visitor::Visitor;
+use super::{links, text};
 use crate::api::repos::{Repository, RepositoryList};
-use crate::api::search::SearchAnswer;
+use crate::api::search::{Count, Relation, SearchAnswer, SearchParameters, SearchResult};
+use crate::http::answer::Collected;
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
+use crate::http::search::{of_one_kind, request_of};
 
 /// Maximum number of suggestions.
 const MAX_SUGGESTIONS: usize = 8;
+/// Maximum numbers of definitions, files and repositories for a plain word.
+const OF_PLAIN_WORD: [usize; 3] = [3, 2, 2];
+/// Characters from which a name is looked up. The index cannot narrow the search for fewer.
+const MIN_CHARACTERS: usize = 3;
+/// Results among which suggestions are chosen.
+const CANDIDATES: usize = 20;
+/// Time limit for each search. After it, the suggestions are what was found so far.
+const DEADLINE: Duration = Duration::from_secs(2);
 
 /// Qualifiers with their descriptions.
 const QUALIFIERS: &[(&str, &str)] = &[
@@ -60,99 +81,229 @@ pub struct SuggestParameters {
     /// The word up to the caret.
     #[serde(default)]
     word: String,
-    /// The whole query.
+    /// The query without this word.
     #[serde(default)]
     q: String,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub struct Suggestion {
+    /// The text that replaces the word.
     text: String,
     about: String,
+    /// Set if choosing the suggestion opens a page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    target: Option<Target>,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct Target {
+    kind: &'static str,
+    name: String,
+    /// The path of the page, without the server's base path.
+    link: String,
+}
+
+impl Suggestion {
+    fn of_value(qualifier: &str, value: &str, about: &str) -> Self {
+        Self { text: filter(qualifier, value), about: plain(about).into_owned(), target: None }
+    }
+
+    fn opening(self, kind: &'static str, name: &str, link: String) -> Self {
+        Self { target: Some(Target { kind, name: plain(name).into_owned(), link }), ..self }
+    }
 }
 
 pub async fn suggest(
     visitor: Visitor,
     Parameters(typed): Parameters<SuggestParameters>,
-) -> Result<Json<Vec<Suggestion>>, Problem> {
+) -> Result<impl IntoResponse, Problem> {
     let word = typed.word.trim_start_matches(['-', '(']);
     let before = &typed.word[..typed.word.len() - word.len()];
-    let Some((name, value)) = word.split_once(':') else {
-        return Ok(Json(qualifiers(before, word)));
+    let names = Names { visitor: &visitor, scope: scope(&typed.q) };
+    let mut found = match name_and_value(word) {
+        Some((name, value)) => names.of_qualifier(&name, &value).await?,
+        None => qualifiers(word),
     };
-    let value = value.trim_start_matches('"');
-    let found: Vec<(String, String)> = match name.to_ascii_lowercase().as_str() {
-        "repo" | "r" => repositories(&visitor, value).await?,
-        "rev" | "branch" | "b" => branches(&visitor, &typed.q, value).await,
-        "sym" | "symbol" => definitions(&visitor, value).await?,
-        "lang" | "language" | "l" => languages(value),
-        other => fixed(other, value),
-    };
-    let suggestion = |(value, about): (String, String)| Suggestion {
-        text: format!("{before}{}", filter(name, &value)),
-        about,
-    };
-    Ok(Json(found.into_iter().take(MAX_SUGGESTIONS).map(suggestion).collect()))
+    // A list of names would hide the results of a sentence while it is typed.
+    if before.is_empty() && !word.contains(':') && terms(&typed.q).is_empty() {
+        found.extend(names.of_plain_word(word).await?);
+    }
+    found.truncate(MAX_SUGGESTIONS);
+    found.iter_mut().for_each(|one| one.text.insert_str(0, before));
+    Ok(([(header::CACHE_CONTROL, "private, no-cache")], Json(found)))
 }
 
-fn qualifiers(before: &str, word: &str) -> Vec<Suggestion> {
+fn qualifiers(word: &str) -> Vec<Suggestion> {
     let word = word.to_ascii_lowercase();
     let found = QUALIFIERS.iter().filter(|(name, _)| !word.is_empty() && name.starts_with(&word));
     let suggestion = |(name, about): &(&str, &str)| Suggestion {
-        text: format!("{before}{name}"),
+        text: (*name).to_owned(),
         about: (*about).to_owned(),
+        target: None,
     };
-    found.take(MAX_SUGGESTIONS).map(suggestion).collect()
+    found.map(suggestion).collect()
 }
 
-fn fixed(name: &str, value: &str) -> Vec<(String, String)> {
+fn fixed(name: &str, value: &str) -> Vec<Suggestion> {
     let values = VALUES.iter().find(|(of, _)| *of == name).map_or(&[][..], |(_, values)| *values);
     let found = values.iter().filter(|one| one.starts_with(value) && **one != value);
-    found.map(|one| ((*one).to_owned(), String::new())).collect()
+    found.map(|one| Suggestion::of_value(name, one, "")).collect()
 }
 
-/// Returns the languages whose name starts with `value` or that have it as an alias, then those
-/// whose name contains it.
-fn languages(value: &str) -> Vec<(String, String)> {
-    let value = value.to_lowercase();
-    let begins = |language: &Language| {
-        let mut aliases = language.aliases().iter();
-        language.name().to_lowercase().starts_with(&value) || aliases.any(|alias| *alias == value)
+/// Returns whether a name starts with the typed text, or is a language with it as an alias.
+fn begins(qualifier: &str, name: &str, typed: &str) -> bool {
+    let is_alias = || Language::from_name(typed).is_some_and(|language| language.name() == name);
+    name.to_lowercase().starts_with(typed) || qualifier == "lang" && is_alias()
+}
+
+/// Suggests the values that start with the typed text, then those that contain it. Each group
+/// keeps its order.
+fn counted_values(qualifier: &str, values: Vec<(String, Count)>, typed: &str) -> Vec<Suggestion> {
+    let typed = typed.to_lowercase();
+    let (first, others): (Vec<_>, Vec<_>) =
+        values.into_iter().partition(|(name, _)| begins(qualifier, name, &typed));
+    let others = others.into_iter().filter(|(name, _)| name.to_lowercase().contains(&typed));
+    let suggestion = |(name, count): (String, Count)| match count.value {
+        0 => Suggestion::of_value(qualifier, &name, ""),
+        _ => Suggestion::of_value(qualifier, &name, &text::counted(count, "file", "files")),
     };
-    let (first, others): (Vec<_>, Vec<_>) = Language::all().partition(begins);
-    let others = others.into_iter().filter(|other| other.name().to_lowercase().contains(&value));
-    let names = first.into_iter().chain(others).map(|language| language.name().to_owned());
-    names.take(MAX_SUGGESTIONS).map(|name| (name, String::new())).collect()
+    first.into_iter().chain(others).take(MAX_SUGGESTIONS).map(suggestion).collect()
 }
 
-async fn repositories(visitor: &Visitor, value: &str) -> Result<Vec<(String, String)>, Problem> {
-    let list = format!("/api/v1/repos?limit={MAX_SUGGESTIONS}&name={}", links::value(value));
-    let list: RepositoryList = visitor.get(&list).await?;
-    Ok(list.repositories.into_iter().map(|one| (one.name, one.state)).collect())
+/// Looks up names in the repositories that a query is about.
+struct Names<'a> {
+    visitor: &'a Visitor,
+    /// The filters of the query that name repositories.
+    scope: String,
 }
 
-/// Returns branches and tags of the repository that the query names.
-async fn branches(visitor: &Visitor, query: &str, value: &str) -> Vec<(String, String)> {
-    let named = query.split_whitespace().find_map(|word| word.strip_prefix("repo:"));
-    let Some(name) = named else { return Vec::new() };
-    // The name may be incomplete, so there may be no such repository.
-    let repository = visitor.get::<Repository>(&links::api(name, "")).await;
-    let revisions = repository.map(|repository| repository.revisions).unwrap_or_default();
-    let found = revisions.into_iter().filter(|revision| revision.name.contains(value));
-    found.take(MAX_SUGGESTIONS).map(|revision| (revision.name, String::new())).collect()
-}
-
-async fn definitions(visitor: &Visitor, value: &str) -> Result<Vec<(String, String)>, Problem> {
-    if value.len() < 2 {
-        return Ok(Vec::new());
+impl Names<'_> {
+    async fn of_qualifier(&self, name: &str, value: &str) -> Result<Vec<Suggestion>, Problem> {
+        let found = match name {
+            "repo" => self.repositories(value).await?,
+            "rev" => self.branches(value).await,
+            "sym" => self.definitions(value).await?,
+            "path" => self.files(value).await?,
+            "lang" | "author" | "topic" => self.frequent(name, value).await?,
+            _ => fixed(name, value),
+        };
+        Ok(found.into_iter().map(|one| Suggestion { target: None, ..one }).collect())
     }
-    let query = format!("type:symbol {}", filter("sym", value));
-    let list = format!("/api/v1/search?pageSize=50&chunks=false&q={}", links::value(query));
-    let answer: SearchAnswer = visitor.get(&list).await?;
-    let found = answer.results.into_iter().filter_map(|result| result.symbol);
-    let mut known = BTreeSet::new();
-    let new = found.filter(|symbol| known.insert(symbol.name.clone()));
-    Ok(new.take(MAX_SUGGESTIONS).map(|symbol| (symbol.name, symbol.kind)).collect())
+
+    async fn of_plain_word(&self, word: &str) -> Result<Vec<Suggestion>, Problem> {
+        if word.chars().count() < MIN_CHARACTERS {
+            return Ok(Vec::new());
+        }
+        let (definitions, files) = (self.definitions(word).await?, self.files(word).await?);
+        let repositories =
+            if self.scope.is_empty() { self.repositories(word).await? } else { Vec::new() };
+        let lists = [definitions, files, repositories].into_iter().zip(OF_PLAIN_WORD);
+        Ok(lists.flat_map(|(list, most)| list.into_iter().take(most)).collect())
+    }
+
+    /// Searches within the scope. Returns `None` if that makes no valid query, as while typing.
+    async fn search(&self, query: &str, facets: bool) -> Result<Option<SearchAnswer>, Problem> {
+        let Visitor { state, caller, .. } = self.visitor;
+        let parameters = SearchParameters {
+            q: format!("{query} {}", self.scope),
+            chunks: Some(false),
+            facets: Some(facets),
+            ..SearchParameters::default()
+        };
+        let page_size = if facets { 1 } else { CANDIDATES };
+        let mut request = SearchRequest { page_size, ..request_of(state, caller, parameters)? };
+        request.limits.documents = page_size;
+        request.limits.deadline = request.limits.deadline.min(DEADLINE);
+        within_limits(self.visitor, request, |state, caller, request| {
+            let results = Collected::default();
+            let response = match of_one_kind(state, caller, request, &results) {
+                Err(problem) if problem.status() == StatusCode::BAD_REQUEST => return Ok(None),
+                response => response?,
+            };
+            let answer = SearchAnswer::new(response, u64::from(state.manager.index().count()));
+            Ok(Some(SearchAnswer { results: results.take(), ..answer }))
+        })
+        .await
+    }
+
+    async fn results(&self, query: &str, name: &str) -> Result<Vec<SearchResult>, Problem> {
+        if name.chars().count() < MIN_CHARACTERS {
+            return Ok(Vec::new());
+        }
+        Ok(self.search(query, false).await?.map(|answer| answer.results).unwrap_or_default())
+    }
+
+    /// Suggests the values that indexed files have, most frequent first.
+    async fn frequent(&self, qualifier: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {
+        let Some(answer) = self.search("type:path", true).await? else { return Ok(Vec::new()) };
+        let mut values = values_of(qualifier, About::Code, &answer);
+        // A search that ran out of time has not seen the rare languages.
+        if qualifier == "lang" && answer.stats.document_count.relation == Relation::Gte {
+            let seen: BTreeSet<String> = values.iter().map(|(name, _)| name.clone()).collect();
+            let unseen = Language::all().map(Language::name).filter(|name| !seen.contains(*name));
+            let unknown = Count { value: 0, relation: Relation::Gte };
+            values.extend(unseen.map(|name| (name.to_owned(), unknown)));
+        }
+        Ok(counted_values(qualifier, values, typed))
+    }
+
+    async fn definitions(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
+        let query = format!("type:symbol {}", filter("sym", name));
+        let (mut results, typed) = (self.results(&query, name).await?, name.to_lowercase());
+        // The whole name comes first, then names that start with it.
+        results.sort_by_cached_key(|result| {
+            let found = result.symbol.as_ref().map(|symbol| symbol.name.to_lowercase());
+            let found = found.unwrap_or_default();
+            (found != typed, !found.starts_with(&typed))
+        });
+        let mut known = BTreeSet::new();
+        let suggestion = |result: &SearchResult| {
+            let symbol = result.symbol.as_ref().filter(|one| known.insert(one.name.clone()))?;
+            let about = format!("{} in {} · {}", symbol.kind, result.path, result.repository);
+            let link = format!("{}#L{}", page_of(result), symbol.range.start.line);
+            let suggestion = Suggestion::of_value("sym", &symbol.name, &about);
+            Some(suggestion.opening("Definition", &symbol.name, link))
+        };
+        Ok(results.iter().filter_map(suggestion).take(MAX_SUGGESTIONS).collect())
+    }
+
+    async fn files(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
+        let results = self.results(&format!("type:path {}", quoted(name)), name).await?;
+        let mut known = BTreeSet::new();
+        let suggestion = |result: &SearchResult| {
+            let suggestion = Suggestion::of_value("path", &result.path, &result.repository);
+            suggestion.opening("File", &result.path, page_of(result))
+        };
+        Ok(results.iter().filter(|result| known.insert(&result.path)).map(suggestion).collect())
+    }
+
+    async fn repositories(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
+        let list = format!("/api/v1/repos?limit={MAX_SUGGESTIONS}&name={}", links::value(name));
+        let list: RepositoryList = self.visitor.get(&list).await?;
+        let suggestion = |Repository { name, description, .. }: Repository| {
+            let suggestion = Suggestion::of_value("repo", &name, &description.unwrap_or_default());
+            suggestion.opening("Repository", &name, links::repository(&name))
+        };
+        Ok(list.repositories.into_iter().map(suggestion).collect())
+    }
+
+    /// Suggests branches and tags, if the scope is one repository.
+    async fn branches(&self, typed: &str) -> Vec<Suggestion> {
+        let named = name_and_value(&self.scope).filter(|(qualifier, _)| qualifier == "repo");
+        let Some((_, name)) = named else { return Vec::new() };
+        // The name may be incomplete, so there may be no such repository.
+        let repository = self.visitor.get::<Repository>(&links::api(&name, "")).await;
+        let revisions = repository.map(|repository| repository.revisions).unwrap_or_default();
+        let found = revisions.iter().filter(|revision| revision.name.contains(typed));
+        found.map(|revision| Suggestion::of_value("rev", &revision.name, "")).collect()
+    }
+}
+
+fn page_of(result: &SearchResult) -> String {
+    let path = links::bytes(&result.path, result.path_base64.as_deref());
+    let branch = result.branches.first().map_or("", String::as_str);
+    links::path("file", &result.repository, &path, branch)
 }
 
 #[cfg(test)]
@@ -163,11 +314,16 @@ mod tests {
     fn qualifiers_and_values_are_completed() {
         let texts =
             |found: Vec<Suggestion>| found.into_iter().map(|one| one.text).collect::<Vec<_>>();
-        assert_eq!(texts(qualifiers("-", "re")), ["-repo:", "-rev:"]);
-        assert_eq!(texts(qualifiers("", "")), Vec::<String>::new());
-        assert_eq!(fixed("case", "y"), [("yes".to_owned(), String::new())]);
+        assert_eq!(texts(qualifiers("re")), ["repo:", "rev:"]);
+        assert_eq!(qualifiers(""), []);
+        assert_eq!(texts(fixed("case", "y")), ["case:yes"]);
         assert_eq!(fixed("no-such", "y"), []);
-        assert_eq!(languages("rus")[0].0, "Rust");
-        assert_eq!(languages("cpp")[0].0, "C++");
+        let languages = |typed| {
+            let count = Count { value: 1, relation: Relation::Eq };
+            let indexed = ["Perl", "Rust", "C++", "Ruby"].map(|name| (name.to_owned(), count));
+            texts(counted_values("lang", indexed.into(), typed))
+        };
+        assert_eq!(languages("R"), ["lang:Rust", "lang:Ruby", "lang:Perl"]);
+        assert_eq!(languages("cpp"), ["lang:C++"]);
     }
 }

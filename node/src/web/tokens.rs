@@ -7,7 +7,8 @@ use axum::http::Method;
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 
-use super::frame::{Form, Pages, page};
+use super::draft::Draft;
+use super::frame::{Form, Pages, page_with_status};
 use super::visitor::Visitor;
 use super::{links, text};
 use crate::api::access::{CreatedToken, Token, TokenList, TokenRequest};
@@ -55,12 +56,14 @@ struct TokensPage {
     pages: Pages,
     /// The secret of a new token, which is shown only once.
     secret: Option<String>,
+    draft: Draft,
 }
 
 async fn shown(
     visitor: &Visitor,
     wanted: ListParameters,
     secret: Option<String>,
+    draft: Draft,
 ) -> Result<Response, Problem> {
     let filter = format!("?all={}", wanted.all);
     let asked = links::page_of(&format!("/api/v1/tokens{filter}"), wanted.cursor.as_deref());
@@ -69,31 +72,40 @@ async fn shown(
     let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
     let tokens = found.tokens.into_iter().map(TokenView::from).collect();
     let may_see_all = visitor.may(Action::ManageTokens);
-    let shown = TokensPage { tokens, all: wanted.all, may_see_all, pages, secret };
-    page(&visitor.frame("Tokens").at("/tokens"), &shown)
+    let shown = TokensPage { tokens, all: wanted.all, may_see_all, pages, secret, draft };
+    page_with_status(shown.draft.status(), &visitor.frame("Tokens").at("/tokens"), &shown)
 }
 
 pub async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<ListParameters>,
 ) -> Result<Response, Problem> {
-    shown(&visitor, wanted, None).await
+    shown(&visitor, wanted, None, Draft::default()).await
 }
 
 #[derive(Deserialize)]
 pub struct TokenForm {
     description: String,
-    days: u32,
+    days: String,
 }
 
 pub async fn create(visitor: Visitor, Form(form): Form<TokenForm>) -> Result<Response, Problem> {
     let request = TokenRequest {
-        description: form.description,
-        expires_in_days: Some(form.days),
+        description: form.description.clone(),
+        // The API refuses 0, and names the numbers that it takes.
+        expires_in_days: Some(form.days.trim().parse().unwrap_or(0)),
         ..TokenRequest::default()
     };
-    let created: CreatedToken = visitor.post("/api/v1/tokens", &request).await?;
-    let mut response = shown(&visitor, ListParameters::default(), Some(created.secret)).await?;
+    let created: CreatedToken = match visitor.post("/api/v1/tokens", &request).await {
+        Ok(created) => created,
+        Err(problem) => {
+            let values = [("description", &*form.description), ("expiresInDays", &*form.days)];
+            let draft = Draft::refused(problem, &values)?;
+            return shown(&visitor, ListParameters::default(), None, draft).await;
+        }
+    };
+    let mut response =
+        shown(&visitor, ListParameters::default(), Some(created.secret), Draft::default()).await?;
     // The page shows a secret, so browsers must not cache it even for the back button.
     let never = axum::http::HeaderValue::from_static("no-store");
     response.headers_mut().insert(axum::http::header::CACHE_CONTROL, never);

@@ -11,7 +11,8 @@ use aeterna_index::encoding::decode;
 use gix::hash::ObjectId;
 
 use super::GitError;
-use super::file_log::{CommitSummary, Version, Versions};
+use super::commit::CommitSummary;
+use super::file_log::{Version, Versions};
 use super::line_diff::hunks;
 use super::tree::Trees;
 
@@ -26,8 +27,51 @@ pub struct Blame {
     pub lines: Vec<(Range<u32>, Option<usize>)>,
 }
 
-/// Line number in the file, and in the version that is being compared.
-type Line = (u32, u32);
+/// A [`Blame`] that also tells where the lines were before their last change.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LineOrigins {
+    pub origins: Vec<Origin>,
+    pub lines: Vec<BlamedRange>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Origin {
+    pub commit: CommitSummary,
+    /// The first parent that has the file, and the file's path there.
+    pub previous: Option<(String, Vec<u8>)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct BlamedRange {
+    /// Counted from 0.
+    pub lines: Range<u32>,
+    /// Index of the origin; `None` if it was not found.
+    pub origin: Option<usize>,
+    /// Line of the previous version at which the change was made, counted from 0.
+    pub previous_line: u32,
+}
+
+impl From<LineOrigins> for Blame {
+    fn from(LineOrigins { origins, lines }: LineOrigins) -> Self {
+        Self {
+            commits: origins.into_iter().map(|origin| origin.commit).collect(),
+            lines: lines.into_iter().map(|range| (range.lines, range.origin)).collect(),
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Line {
+    /// Number in the blamed file.
+    number: u32,
+    /// Number in the version that is being compared.
+    here: u32,
+    /// Number of the line that it replaced in the first parent with the file.
+    replaced: Option<u32>,
+}
 
 pub fn blame(
     trees: &mut Trees<'_, '_>,
@@ -35,26 +79,38 @@ pub fn blame(
     commit: ObjectId,
     until: Instant,
 ) -> Result<Blame, GitError> {
-    let mut versions = Versions::new(trees, path);
-    let Some(first) = versions.read(commit)? else { return Ok(Blame::default()) };
+    line_origins(trees, path, commit, until).map(Blame::from)
+}
+
+pub(crate) fn line_origins(
+    trees: &mut Trees<'_, '_>,
+    path: &[u8],
+    commit: ObjectId,
+    until: Instant,
+) -> Result<LineOrigins, GitError> {
+    let mut versions = Versions::new(trees, true);
+    let Some(first) = versions.read((commit, path.into()))? else {
+        return Ok(LineOrigins::default());
+    };
     let mut texts = Texts::default();
     let count = match first.object {
         Some(id) => texts.read(versions.trees, id)?.map_or(0, |text| line_count(&text)),
         None => 0,
     };
-    let mut origins: Vec<Option<usize>> = vec![None; count as usize];
-    let mut commits = Vec::new();
-    let mut open =
-        HashMap::from([(commit, (0..count).map(|line| (line, line)).collect::<Vec<Line>>())]);
+    let mut found: Vec<(Option<usize>, u32)> = vec![(None, 0); count as usize];
+    let mut origins = Vec::new();
+    let all = (0..count).map(|number| Line { number, here: number, replaced: None });
+    let mut open = HashMap::from([(first.position(), all.collect::<Vec<Line>>())]);
     let mut queue = BinaryHeap::from([first]);
     while !open.is_empty()
         && Instant::now() < until
         && let Some(version) = queue.pop()
     {
         // The version was already compared after another commit led to it.
-        let Some(mut lines) = open.remove(&version.id) else { continue };
+        let Some(mut lines) = open.remove(&version.position()) else { continue };
         let (parents, are_all_there) = versions.parents(&version)?;
         let same = parents.iter().position(|parent| parent.object == version.object);
+        let previous = parents.iter().find(|parent| parent.object.is_some()).map(Version::position);
         for (at, parent) in parents.into_iter().enumerate() {
             let taken = match same {
                 Some(same) if same == at => std::mem::take(&mut lines),
@@ -72,25 +128,26 @@ pub fn blame(
                 }
             };
             if !taken.is_empty() {
-                open.entry(parent.id).or_default().extend(taken);
+                open.entry(parent.position()).or_default().extend(taken);
                 queue.push(parent);
             }
         }
         if are_all_there && !lines.is_empty() {
-            for (line, _) in lines {
-                origins[line as usize] = Some(commits.len());
+            for line in lines {
+                found[line.number as usize] = (Some(origins.len()), line.replaced.unwrap_or(0));
             }
-            commits.push(version.about);
+            let previous = previous.map(|(id, path)| (id.to_string(), path.to_vec()));
+            origins.push(Origin { commit: version.about, previous });
         }
     }
-    let mut lines: Vec<(Range<u32>, Option<usize>)> = Vec::new();
-    for (line, origin) in (0..count).zip(origins) {
+    let mut lines: Vec<BlamedRange> = Vec::new();
+    for (line, (origin, previous_line)) in (0..count).zip(found) {
         match lines.last_mut() {
-            Some((range, last)) if *last == origin => range.end = line + 1,
-            _ => lines.push((line..line + 1, origin)),
+            Some(last) if last.origin == origin => last.lines.end = line + 1,
+            _ => lines.push(BlamedRange { lines: line..line + 1, origin, previous_line }),
         }
     }
-    Ok(Blame { commits, lines })
+    Ok(LineOrigins { origins, lines })
 }
 
 fn line_count(text: &[u8]) -> u32 {
@@ -143,15 +200,21 @@ impl Texts {
         };
         let Some(hunks) = hunks(&before, &after, until) else { return Ok(None) };
         let mut taken = Vec::new();
-        lines.retain(|(line, here)| {
+        let last = line_count(&before).saturating_sub(1);
+        lines.retain_mut(|line| {
             // The last hunk that begins at or before the line.
-            let next = hunks.partition_point(|hunk| hunk.after.start <= *here);
-            let there = match next.checked_sub(1).map(|at| &hunks[at]) {
-                Some(hunk) if *here < hunk.after.end => return true,
-                Some(hunk) => hunk.before.end + (here - hunk.after.end),
-                None => *here,
+            let next = hunks.partition_point(|hunk| hunk.after.start <= line.here);
+            let here = match next.checked_sub(1).map(|at| &hunks[at]) {
+                Some(hunk) if line.here < hunk.after.end => {
+                    let level = hunk.before.start + (line.here - hunk.after.start);
+                    let end = hunk.before.end.saturating_sub(1).max(hunk.before.start);
+                    line.replaced.get_or_insert(level.min(end).min(last));
+                    return true;
+                }
+                Some(hunk) => hunk.before.end + (line.here - hunk.after.end),
+                None => line.here,
             };
-            taken.push((*line, there));
+            taken.push(Line { number: line.number, here, replaced: None });
             false
         });
         Ok(Some(taken))

@@ -11,7 +11,7 @@ use super::GitError;
 use super::local::{LocalSource, SourceFiles};
 use super::login::Remote;
 use super::mirror::{Mirror, sync_folder};
-use super::refs::{RefSnapshot, Selector};
+use super::refs::{RefSnapshot, Selector, TAGS};
 use super::remote::{self, Received};
 use super::selection;
 use super::url::RemoteUrl;
@@ -152,7 +152,15 @@ pub(crate) fn has_changed(
             }
         }
     };
-    let before = mirror.refs()?;
+    let mut before = mirror.refs()?;
+    if !matches!(remote.url, RemoteUrl::Local(_)) {
+        // Only a fetch lists the other tags.
+        let selector = Selector::new(globs);
+        before.refs.retain(|name, _| {
+            now.refs.contains_key(name)
+                || name.strip_prefix(TAGS).is_none_or(|tag| selector.wants_tag(tag.into()))
+        });
+    }
     let is_same = now.refs == before.refs
         && now.head == before.head
         && now.default_branch() == before.default_branch();

@@ -1,24 +1,18 @@
-//! Lists the commits that changed a file, newest first, like `git log -- PATH`.
+//! Lists the commits that changed a file, newest first, like `git log --follow -- PATH`.
 
 use std::collections::{BinaryHeap, HashMap, HashSet};
+use std::fmt::Write;
+use std::rc::Rc;
 use std::time::Instant;
 
-use aeterna_index::encoding::decode_in;
 use gix::hash::ObjectId;
-use gix::objs::{CommitRef, Kind};
+use gix::objs::Kind;
+use gix::objs::tree::EntryKind;
 
 use super::GitError;
+use super::commit::{CommitSummary, summary_of, with_commit};
+use super::renames::renamed_from;
 use super::tree::Trees;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CommitSummary {
-    pub id: String,
-    /// Name and address, such as `Ada Lovelace <ada@example.org>`.
-    pub author: String,
-    /// Commit time, in seconds since 1970.
-    pub seconds: i64,
-    pub summary: String,
-}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileLog {
@@ -30,12 +24,51 @@ pub struct FileLog {
     pub is_cut_off: bool,
 }
 
-/// Commit with the object at the path.
+/// A [`FileLog`] with the file's path in each commit.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PathLog {
+    /// Newest first.
+    pub commits: Vec<PathCommit>,
+    /// Parts of the next page's cursor, to be joined by dots; empty after the last page.
+    pub next: Vec<String>,
+    /// Whether the mirror lacks older commits, as in a shallow clone.
+    pub is_cut_off: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PathCommit {
+    pub commit: CommitSummary,
+    pub path: Vec<u8>,
+    pub renamed_from: Option<Vec<u8>>,
+    pub is_deleted: bool,
+    pub is_folder: bool,
+}
+
+impl From<PathLog> for FileLog {
+    fn from(PathLog { commits, next, is_cut_off }: PathLog) -> Self {
+        Self { commits: commits.into_iter().map(|one| one.commit).collect(), next, is_cut_off }
+    }
+}
+
+/// A commit and a path in it.
+pub(super) type Position = (ObjectId, Rc<[u8]>);
+
+/// Commit with the object at a path.
 pub(super) struct Version {
     pub(super) id: ObjectId,
     pub(super) about: CommitSummary,
+    tree: ObjectId,
     parents: Vec<ObjectId>,
+    pub(super) path: Rc<[u8]>,
     pub(super) object: Option<ObjectId>,
+}
+
+impl Version {
+    pub(super) fn position(&self) -> Position {
+        (self.id, Rc::clone(&self.path))
+    }
 }
 
 impl Ord for Version {
@@ -60,48 +93,42 @@ impl Eq for Version {}
 
 pub(super) struct Versions<'t, 'r, 'a> {
     pub(super) trees: &'t mut Trees<'r, 'a>,
-    path: &'t [u8],
-    /// Caches the object at the path by the id of the path's first folder, which most commits do
-    /// not change.
-    below: HashMap<ObjectId, Option<ObjectId>>,
+    follows_renames: bool,
+    /// Caches the object at a path by the id of the path's first folder, which most commits do not
+    /// change.
+    below: HashMap<Position, Option<ObjectId>>,
 }
 
 impl<'t, 'r, 'a> Versions<'t, 'r, 'a> {
-    pub(super) fn new(trees: &'t mut Trees<'r, 'a>, path: &'t [u8]) -> Self {
-        Self { trees, path, below: HashMap::new() }
+    pub(super) fn new(trees: &'t mut Trees<'r, 'a>, follows_renames: bool) -> Self {
+        Self { trees, follows_renames, below: HashMap::new() }
     }
 
-    pub(super) fn read(&mut self, id: ObjectId) -> Result<Option<Version>, GitError> {
-        let Some((Kind::Commit, bytes)) = self.trees.object(&id)? else { return Ok(None) };
-        let Ok(commit) = CommitRef::from_bytes(bytes, id.kind()) else { return Ok(None) };
-        let label = commit.encoding.map(|label| &**label);
-        let first = commit.message.split(|byte| *byte == b'\n').find(|line| !line.is_empty());
-        let about = CommitSummary {
-            id: id.to_string(),
-            author: author_of(&commit, bytes),
-            seconds: commit.committer().map_or(0, |committer| committer.seconds()),
-            summary: decode_in(first.unwrap_or_default(), label, bytes),
-        };
-        let (tree, parents) = (commit.tree(), commit.parents().collect());
-        drop(commit);
-        Ok(Some(Version { id, about, parents, object: self.object(tree)? }))
+    pub(super) fn read(&mut self, (id, path): Position) -> Result<Option<Version>, GitError> {
+        let commit = with_commit(self.trees, id, |commit, bytes| {
+            (summary_of(id, commit, bytes), commit.tree(), commit.parents().collect())
+        })?;
+        let Some((about, tree, parents)) = commit else { return Ok(None) };
+        let object = self.object(tree, &path)?;
+        Ok(Some(Version { id, about, tree, parents, path, object }))
     }
 
-    fn object(&mut self, root: ObjectId) -> Result<Option<ObjectId>, GitError> {
-        let slash = self.path.iter().position(|byte| *byte == b'/');
-        let (first, rest) = self.path.split_at(slash.unwrap_or(self.path.len()));
+    fn object(&mut self, root: ObjectId, path: &Rc<[u8]>) -> Result<Option<ObjectId>, GitError> {
+        let slash = path.iter().position(|byte| *byte == b'/');
+        let (first, rest) = path.split_at(slash.unwrap_or(path.len()));
         let Some((_, id)) = self.trees.lookup(&root, first)? else { return Ok(None) };
         if rest.is_empty() {
             return Ok(Some(id));
         }
-        if let Some(known) = self.below.get(&id) {
+        let key = (id, Rc::clone(path));
+        if let Some(known) = self.below.get(&key) {
             return Ok(*known);
         }
         // The first part of the path may have been a file in this commit.
         let is_folder = matches!(self.trees.object(&id)?, Some((Kind::Tree, _)));
         let found = if is_folder { self.trees.lookup(&id, rest)? } else { None };
         let found = found.map(|(_, id)| id);
-        self.below.insert(id, found);
+        self.below.insert(key, found);
         Ok(found)
     }
 
@@ -109,24 +136,22 @@ impl<'t, 'r, 'a> Versions<'t, 'r, 'a> {
     pub(super) fn parents(&mut self, of: &Version) -> Result<(Vec<Version>, bool), GitError> {
         let mut parents = Vec::with_capacity(of.parents.len());
         for id in &of.parents {
-            parents.extend(self.read(*id)?);
+            parents.extend(self.read((*id, Rc::clone(&of.path)))?);
+        }
+        let is_changed = parents.iter().all(|parent| parent.object != of.object);
+        if self.follows_renames && is_changed {
+            for parent in parents.iter_mut().filter(|parent| parent.object.is_none()) {
+                if let Some(old) = renamed_from(self.trees, (parent.tree, of.tree), &of.path)? {
+                    (parent.path, parent.object) = (old.path.into(), Some(old.id));
+                }
+            }
         }
         let are_all_there = parents.len() == of.parents.len();
         Ok((parents, are_all_there))
     }
 }
 
-pub(super) fn author_of(commit: &CommitRef<'_>, bytes: &[u8]) -> String {
-    commit.author().map_or_else(
-        |_| String::new(),
-        |author| {
-            let author = [&**author.name, b" <", &**author.email, b">"].concat();
-            decode_in(&author, commit.encoding.map(|label| &**label), bytes)
-        },
-    )
-}
-
-/// Finds commits that changed a file, until there are `most` or the time is over. A merge whose
+/// Finds commits that changed a path, until there are `most` or the time is over. A merge whose
 /// file equals that of a parent is skipped, together with its other parents.
 pub fn file_log(
     trees: &mut Trees<'_, '_>,
@@ -135,29 +160,76 @@ pub fn file_log(
     most: usize,
     until: Instant,
 ) -> Result<FileLog, GitError> {
-    let mut versions = Versions::new(trees, path);
+    let from = from.iter().map(|id| (*id, path.into())).collect();
+    path_log(trees, (path, false), from, most, until).map(FileLog::from)
+}
+
+/// Like [`file_log`], but can follow a file to its former paths.
+pub(crate) fn path_log(
+    trees: &mut Trees<'_, '_>,
+    (path, follows_renames): (&[u8], bool),
+    from: Vec<(ObjectId, Rc<[u8]>)>,
+    most: usize,
+    until: Instant,
+) -> Result<PathLog, GitError> {
+    let mut versions = Versions::new(trees, follows_renames);
     let (mut queue, mut seen) = (BinaryHeap::new(), HashSet::new());
-    for id in from {
-        if seen.insert(*id) {
-            queue.extend(versions.read(*id)?);
+    for position in from {
+        if seen.insert(position.clone()) {
+            queue.extend(versions.read(position)?);
         }
     }
-    let mut log = FileLog::default();
+    let mut log = PathLog::default();
     while log.commits.len() < most
         && Instant::now() < until
         && let Some(version) = queue.pop()
     {
         let (mut parents, are_all_there) = versions.parents(&version)?;
-        if let Some(same) = parents.iter().position(|parent| parent.object == version.object) {
+        let is_same = |one: &Version| one.object == version.object && one.path == version.path;
+        if let Some(same) = parents.iter().position(is_same) {
             parents = vec![parents.swap_remove(same)];
         } else if !are_all_there {
             // Its changes are unknown.
             log.is_cut_off = true;
         } else if version.object.is_some() || !parents.is_empty() {
-            log.commits.push(version.about);
+            let former = parents.first().filter(|parent| parent.path != version.path);
+            let entry = versions.trees.lookup(&version.tree, &version.path)?;
+            log.commits.push(PathCommit {
+                commit: version.about,
+                path: version.path.to_vec(),
+                renamed_from: former.map(|parent| parent.path.to_vec()),
+                is_deleted: entry.is_none(),
+                is_folder: matches!(entry, Some((EntryKind::Tree, _))),
+            });
         }
-        queue.extend(parents.into_iter().filter(|parent| seen.insert(parent.id)));
+        queue.extend(parents.into_iter().filter(|parent| seen.insert(parent.position())));
     }
-    log.next = queue.into_iter().map(|version| version.about.id).collect();
+    log.next = queue.into_iter().map(|version| cursor_part(version, path)).collect();
     Ok(log)
+}
+
+/// Returns a commit's id, followed by a dash and the file's path in hex if that was another one.
+fn cursor_part(version: Version, path: &[u8]) -> String {
+    let mut part = version.about.id;
+    if *version.path != *path {
+        part.push('-');
+        for byte in version.path.iter() {
+            // Writing to a string cannot fail.
+            let _ = write!(part, "{byte:02x}");
+        }
+    }
+    part
+}
+
+/// Returns the commits at which a page of the log of `path` starts, each with the file's path.
+pub(crate) fn parse_cursor(cursor: &str, path: &[u8]) -> Option<Vec<(ObjectId, Rc<[u8]>)>> {
+    let byte = |digits: &[u8]| u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok();
+    let parts = cursor.split('.').map(|part| {
+        let (id, path) = match part.split_once('-') {
+            Some((id, hex)) => (id, hex.as_bytes().chunks(2).map(byte).collect::<Option<_>>()?),
+            None => (part, Rc::from(path)),
+        };
+        Some((ObjectId::from_hex(id.as_bytes()).ok()?, path))
+    });
+    parts.collect()
 }

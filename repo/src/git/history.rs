@@ -14,7 +14,7 @@ use gix::objs::tree::EntryKind;
 use gix::objs::{CommitRef, Kind};
 
 use super::GitError;
-use super::file_log::author_of;
+use super::commit::author_of;
 use super::tree::{Entries, Trees, file_kind, find_entry, join};
 
 /// Maximum number of cached trees. Each tree is compared with that of a child, and later with those

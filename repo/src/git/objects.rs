@@ -4,11 +4,11 @@
 //! size before inflating it, and continues after damaged packs and objects. The index needs this to
 //! read whole repositories.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
 use aeterna_index::{ContentId, ReadError};
-use gix::hash::{Kind as HashKind, ObjectId, oid};
+use gix::hash::{Kind as HashKind, ObjectId, Prefix, oid};
 use gix::objs::Kind;
 use gix::odb::loose;
 use gix::odb::pack::cache::DecodeEntry;
@@ -105,10 +105,14 @@ impl ObjectDb {
     }
 
     pub fn reader(&self) -> ObjectReader<'_> {
+        self.reader_with_cache(self.cache_bytes)
+    }
+
+    pub(crate) fn reader_with_cache(&self, cache_bytes: usize) -> ObjectReader<'_> {
         ObjectReader {
             db: self,
             inflate: Inflate::default(),
-            cache: MemoryCappedHashmap::new(self.cache_bytes),
+            cache: MemoryCappedHashmap::new(cache_bytes),
             last: 0,
             hops: 0,
         }
@@ -117,6 +121,26 @@ impl ObjectDb {
     /// Whether an object exists. Packed objects are not read.
     pub(crate) fn has(&self, id: &oid) -> bool {
         self.find(id, 0).is_some() || matches!(self.loose.try_header(id), Ok(Some(_)))
+    }
+
+    /// Returns the objects whose ids begin with a prefix.
+    pub(crate) fn with_prefix(&self, prefix: Prefix) -> Result<Vec<ObjectId>, GitError> {
+        if prefix.hex_len() >= self.hash.len_in_hex() {
+            let id = prefix.as_oid();
+            let exists = id.kind() == self.hash && self.has(id);
+            return Ok(Vec::from_iter(exists.then(|| id.to_owned())));
+        }
+        let mut found = HashSet::new();
+        self.loose.lookup_prefix(prefix, Some(&mut found)).map_err(|error| GitError::Object {
+            id: prefix.to_string(),
+            detail: error.to_string(),
+        })?;
+        for Pack { index, .. } in &self.packs {
+            let mut entries = 0..0;
+            index.lookup_prefix(prefix, Some(&mut entries));
+            found.extend(entries.map(|entry| index.oid_at_index(entry).to_owned()));
+        }
+        Ok(found.into_iter().collect())
     }
 
     /// Returns a number that orders objects by pack and offset; 0 for loose objects.

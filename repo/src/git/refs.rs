@@ -19,7 +19,8 @@ pub struct RefSnapshot {
     pub head_branch: Option<BString>,
     /// Object that HEAD points to; `None` for an empty repository.
     pub head: Option<ObjectId>,
-    /// Branches and tags by full name. An annotated tag has the id of its tag object.
+    /// Branches and tags by full name. An annotated tag has the id of its tag object, or that of
+    /// its commit if the tag object was not fetched.
     pub refs: BTreeMap<BString, ObjectId>,
 }
 

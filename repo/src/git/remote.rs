@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use aeterna_access::credential::{Login, LoginSecret};
 use gix::bstr::{BString, ByteSlice};
-use gix::hash::Kind as HashKind;
+use gix::hash::{Kind as HashKind, ObjectId};
 use gix::protocol::handshake::Ref;
 use gix::protocol::transport::Protocol;
 use gix::protocol::transport::client::blocking_io::Transport;
@@ -21,13 +21,18 @@ use super::fetch::FetchContext;
 use super::login::{self, Remote};
 use super::mirror::Mirror;
 use super::progress::{Counters, Meter};
-use super::refs::{RefSnapshot, Selector};
+use super::refs::{RefSnapshot, Selector, TAGS};
 use super::ssh::{KillHandle, Ssh};
 use super::ssh_agent::Agent;
 use super::ssh_url::SshUrl;
 use super::url::RemoteUrl;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// Makes the remote list its tags, as the part before the star is sent as a prefix. No real tag
+/// matches, so none is fetched.
+const LIST_TAGS: &str = "+refs/tags/*.aeterna-list-only:refs/tags/*.aeterna-list-only";
+/// Maximum number of tags that a mirror records beside the fetched ones.
+const MAX_LISTED_TAGS: usize = 10_000;
 
 /// gix requires a URL in addition to an existing connection, but does not use it. Some valid ssh
 /// addresses are invalid for gix.
@@ -213,7 +218,8 @@ impl Fetch<'_> {
     ) -> Result<Received, gix::Error> {
         let open = gix::open::Options::isolated().with(gix::sec::Trust::Full);
         let repository = gix::open_opts(self.mirror.path(), open)?;
-        let specs = Selector::new(self.globs).refspecs();
+        let mut specs = Selector::new(self.globs).refspecs();
+        specs.extend(self.with_objects.then(|| LIST_TAGS.to_owned()));
         let remote = repository
             .remote_at_without_url_rewrite(self.url.as_str())?
             .with_refspecs(specs.iter().map(String::as_str), gix::remote::Direction::Fetch)?
@@ -228,14 +234,32 @@ impl Fetch<'_> {
         if map.object_hash != self.mirror.hash() {
             return Ok(Received::OtherFormat(map.object_hash));
         }
-        let refs = snapshot(map);
+        let mut refs = snapshot(map);
         if self.with_objects && !map.mappings.is_empty() {
+            let tags = peeled_tags(map);
             prepared
                 .with_write_packed_refs_only(true)
                 .receive(Meter::new(watch.counters.clone()), &watch.interrupt)?;
+            // Tags in the fetched history can be read as revisions, even if they are not indexed.
+            let is_fetched = |id: &ObjectId| matches!(repository.try_find_header(*id), Ok(Some(one)) if one.kind().is_commit());
+            let tags = tags.into_iter().rev().filter(|(_, commit)| is_fetched(commit));
+            for (name, commit) in tags.take(MAX_LISTED_TAGS) {
+                refs.refs.entry(name).or_insert(commit);
+            }
         }
         Ok(Received::Refs(refs))
     }
+}
+
+/// Returns the remote's tags, each with the object that it finally leads to.
+fn peeled_tags(map: &RefMap) -> Vec<(BString, ObjectId)> {
+    let tags = map.remote_refs.iter().filter_map(|reference| {
+        let (name, target, peeled) = reference.unpack();
+        let id =
+            peeled.or(target).filter(|_| name.starts_with(TAGS) && RefSnapshot::keeps(name))?;
+        Some((name.to_owned(), id.to_owned()))
+    });
+    tags.collect()
 }
 
 fn snapshot(map: &RefMap) -> RefSnapshot {

@@ -115,6 +115,11 @@ impl<'r, 'a> Trees<'r, 'a> {
         }
     }
 
+    /// Returns the size of an object; `None` if it is missing or damaged.
+    pub(crate) fn size(&mut self, id: &oid) -> Option<u64> {
+        self.reader.header(id).ok().map(|(_, size)| size)
+    }
+
     fn structure(&mut self, id: &oid) -> Result<Kind, GitError> {
         self.reader
             .read(id, MAX_STRUCTURE_BYTES, &mut self.buffer)
@@ -379,7 +384,7 @@ fn changed(old: Option<&Entry>, new: Option<&Entry>) -> bool {
     }
 }
 
-fn merged<'e>(
+pub(super) fn merged<'e>(
     old: &'e Entries,
     new: &'e Entries,
 ) -> impl Iterator<Item = (&'e [u8], Option<&'e Entry>, Option<&'e Entry>)> {

@@ -1,5 +1,6 @@
-//! Reads files, folders and history of indexed revisions from the mirror.
+//! Reads files, folders and their history from the mirror.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_index::ReadError;
@@ -7,62 +8,26 @@ use gix::hash::ObjectId;
 use gix::objs::tree::EntryKind;
 
 use super::inner::Inner;
+use super::revisions::{Ancestries, Resolved, Revisions, unknown};
 use super::types::{FileContent, TreeEntry, TreeKind};
 use super::validation::{check_path, shortened};
 use crate::ManagerError;
 use crate::config::GitConfig;
 use crate::git::{
-    Blame, FileLog, GitError, MAX_BLAMED_BYTES, Mirror, ObjectReader, Trees, blame, file_log,
+    GitError, LineOrigins, MAX_BLAMED_BYTES, Mirror, PathLog, Trees, line_origins, parse_cursor,
+    path_log,
 };
-use crate::repository::{Repository, Revision, State};
+use crate::repository::{Repository, State};
 
-const MIN_ABBREVIATION: usize = 7;
 const HISTORY_DEADLINE: Duration = Duration::from_secs(5);
-const HISTORY_CACHE_BYTES: usize = 64 << 20;
-const MAX_NAMES_IN_ERROR: usize = 10;
-
-/// Finds an indexed revision by branch, tag or commit id, of which seven digits are enough. `None`
-/// means the default branch.
-pub(crate) fn revision<'r>(
-    repository: &'r Repository,
-    wanted: Option<&str>,
-) -> Result<&'r Revision, ManagerError> {
-    let revisions = &repository.revisions;
-    let found = match wanted {
-        None | Some("" | "HEAD") => match &repository.default_branch {
-            Some(name) => revisions.iter().find(|revision| &revision.name == name),
-            None => revisions.first(),
-        },
-        Some(wanted) => {
-            let abbreviation = wanted.len() >= MIN_ABBREVIATION;
-            let lower = wanted.to_ascii_lowercase();
-            revisions.iter().find(|revision| revision.name == wanted).or_else(|| {
-                revisions.iter().find(|rev| abbreviation && rev.commit.starts_with(&lower))
-            })
-        }
-    };
-    found.ok_or_else(|| {
-        let mut names: Vec<&str> = revisions
-            .iter()
-            .take(MAX_NAMES_IN_ERROR)
-            .map(|revision| revision.name.as_str())
-            .collect();
-        if revisions.len() > MAX_NAMES_IN_ERROR {
-            names.push("…");
-        }
-        let indexed = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-        ManagerError::RevisionNotIndexed {
-            repository: repository.name.clone(),
-            revision: shortened(wanted.unwrap_or("HEAD")),
-            indexed,
-        }
-    })
-}
+pub(super) const HISTORY_CACHE_BYTES: usize = 64 << 20;
 
 pub(crate) struct ReadRequest {
     repository: Repository,
-    revision: Revision,
+    revision: Option<String>,
     mirror: std::path::PathBuf,
+    ancestries: Arc<Ancestries>,
+    is_cluster: bool,
     git: GitConfig,
     path: Vec<u8>,
 }
@@ -78,9 +43,18 @@ impl ReadRequest {
         if repository.state == State::Archived {
             return Err(ManagerError::Archived { name: repository.name });
         }
-        let revision = revision(&repository, wanted)?.clone();
-        let mirror = inner.mirror_path(repository.id);
-        Ok(Self { repository, revision, mirror, git: inner.config.git.clone(), path })
+        if repository.revisions.is_empty() {
+            return Err(unknown(&repository, wanted.unwrap_or("HEAD")));
+        }
+        Ok(Self {
+            mirror: inner.mirror_path(repository.id),
+            repository,
+            revision: wanted.map(str::to_owned),
+            ancestries: Arc::clone(&inner.ancestries),
+            is_cluster: inner.cluster.is_some(),
+            git: inner.config.git.clone(),
+            path,
+        })
     }
 
     pub(crate) fn repository(&self) -> &Repository {
@@ -91,21 +65,11 @@ impl ReadRequest {
         shortened(&String::from_utf8_lossy(&self.path))
     }
 
-    fn with_objects<T>(
-        &self,
-        read: impl FnOnce(&mut ObjectReader<'_>, ObjectId) -> Result<T, ManagerError>,
-    ) -> Result<T, ManagerError> {
-        self.with_commit(1, |reader, commit| {
-            let never = || false;
-            let root = Trees::new(reader, self.git.max_files, &never).tree_of(&commit)?;
-            read(reader, root)
-        })
-    }
-
-    fn with_commit<T>(
+    /// Opens the mirror and finds the revision in it.
+    pub(super) fn with_trees<T>(
         &self,
         cache_bytes: usize,
-        read: impl FnOnce(&mut ObjectReader<'_>, ObjectId) -> Result<T, ManagerError>,
+        read: impl FnOnce(&mut Trees<'_, '_>, &Revisions<'_>, Resolved) -> Result<T, ManagerError>,
     ) -> Result<T, ManagerError> {
         let Some(mirror) = Mirror::open(&self.mirror)? else {
             return Err(ManagerError::NotCloned {
@@ -113,59 +77,65 @@ impl ReadRequest {
                 state: self.repository.state,
             });
         };
-        let commit = ObjectId::from_hex(self.revision.commit.as_bytes())
-            .map_err(|error| unreadable(&self.revision.commit, error))?;
-        read(&mut mirror.objects(cache_bytes)?.reader(), commit)
+        let objects = mirror.objects(cache_bytes)?;
+        let revisions = Revisions {
+            repository: &self.repository,
+            mirror: &mirror,
+            objects: &objects,
+            ancestries: &self.ancestries,
+            is_cluster: self.is_cluster,
+        };
+        let at = revisions.resolve(self.revision.as_deref())?;
+        let mut reader = objects.reader();
+        read(&mut Trees::new(&mut reader, self.git.max_files, &|| false), &revisions, at)
     }
 
     fn entry(
         &self,
-        reader: &mut ObjectReader<'_>,
-        root: ObjectId,
-    ) -> Result<(EntryKind, ObjectId), ManagerError> {
-        let never = || false;
-        let found = Trees::new(reader, self.git.max_files, &never).lookup(&root, &self.path)?;
-        found.ok_or_else(|| self.not_found())
+        trees: &mut Trees<'_, '_>,
+        at: &Resolved,
+    ) -> Result<(TreeKind, ObjectId), ManagerError> {
+        let root = trees.tree_of(&at.commit)?;
+        let found = trees.lookup(&root, &self.path)?.map(|(kind, id)| (tree_kind(kind), id));
+        found.ok_or_else(|| ManagerError::PathNotFound {
+            repository: self.repository.name.clone(),
+            revision: at.name.clone(),
+            path: self.display_path(),
+        })
     }
 
-    fn not_found(&self) -> ManagerError {
-        ManagerError::PathNotFound {
-            repository: self.repository.name.clone(),
-            revision: self.revision.name.clone(),
-            path: self.display_path(),
+    fn file_entry(
+        &self,
+        trees: &mut Trees<'_, '_>,
+        at: &Resolved,
+    ) -> Result<(TreeKind, ObjectId), ManagerError> {
+        let (kind, id) = self.entry(trees, at)?;
+        match kind {
+            TreeKind::File | TreeKind::Executable | TreeKind::Symlink => Ok((kind, id)),
+            TreeKind::Folder | TreeKind::Submodule => Err(ManagerError::NotAFile {
+                path: self.display_path(),
+                found: describe_kind(kind),
+            }),
         }
     }
 
+    fn too_large(&self, size: u64, limit: u64) -> ManagerError {
+        ManagerError::FileTooLarge { path: self.display_path(), size, limit }
+    }
+
     pub(crate) fn file(&self) -> Result<FileContent, ManagerError> {
-        self.with_objects(|reader, root| {
-            let (kind, id) = self.entry(reader, root)?;
-            let kind = tree_kind(kind);
-            match kind {
-                TreeKind::File | TreeKind::Executable | TreeKind::Symlink => {}
-                TreeKind::Folder | TreeKind::Submodule => {
-                    return Err(ManagerError::NotAFile {
-                        path: self.display_path(),
-                        found: describe_kind(kind),
-                    });
-                }
-            }
-            let mut content = Vec::new();
-            match reader.read(&id, self.git.max_file_bytes, &mut content) {
+        self.with_trees(1, |trees, revisions, at| {
+            let (kind, id) = self.file_entry(trees, &at)?;
+            let (mut content, limit) = (Vec::new(), self.git.max_file_bytes);
+            match revisions.objects.reader().read(&id, limit, &mut content) {
                 Ok(_) => {}
-                Err(ReadError::TooLarge(size)) => {
-                    let limit = self.git.max_file_bytes;
-                    return Err(ManagerError::FileTooLarge {
-                        path: self.display_path(),
-                        size,
-                        limit,
-                    });
-                }
+                Err(ReadError::TooLarge(size)) => return Err(self.too_large(size, limit)),
                 Err(error) => return Err(unreadable(&id.to_string(), error)),
             }
             Ok(FileContent {
                 path: self.path.clone(),
-                revision: self.revision.name.clone(),
-                commit: self.revision.commit.clone(),
+                revision: at.name,
+                commit: at.commit.to_string(),
                 object: id.to_string(),
                 kind,
                 content,
@@ -175,84 +145,81 @@ impl ReadRequest {
 
     /// Lists at most `limit` commits that changed the path, starting at the revision's commit or at
     /// those of the cursor.
-    pub(crate) fn log(&self, cursor: Option<&str>, limit: usize) -> Result<FileLog, ManagerError> {
-        self.with_commit(HISTORY_CACHE_BYTES, |reader, commit| {
-            let never = || false;
-            let mut trees = Trees::new(reader, self.git.max_files, &never);
+    pub(crate) fn log(
+        &self,
+        follows_renames: bool,
+        cursor: Option<&str>,
+        limit: usize,
+    ) -> Result<PathLog, ManagerError> {
+        self.with_trees(HISTORY_CACHE_BYTES, |trees, revisions, at| {
             let from = match cursor {
-                Some(cursor) => parse_cursor(cursor)?,
+                Some(cursor) => {
+                    let from =
+                        parse_cursor(cursor, &self.path).ok_or(ManagerError::InvalidCursor)?;
+                    // Callers can put any id into a cursor.
+                    let ids = from.iter().map(|(id, _)| *id).filter(|id| revisions.objects.has(id));
+                    if revisions.readable(ids.collect())?.len() < from.len() {
+                        return Err(ManagerError::InvalidCursor);
+                    }
+                    from
+                }
                 None => {
-                    let root = trees.tree_of(&commit)?;
-                    trees.lookup(&root, &self.path)?.ok_or_else(|| self.not_found())?;
-                    vec![commit]
+                    self.entry(trees, &at)?;
+                    vec![(at.commit, self.path.as_slice().into())]
                 }
             };
             let until = Instant::now() + HISTORY_DEADLINE;
-            Ok(file_log(&mut trees, &self.path, &from, limit, until)?)
+            Ok(path_log(trees, (&self.path, follows_renames), from, limit, until)?)
         })
     }
 
-    pub(crate) fn blame(&self) -> Result<Blame, ManagerError> {
-        self.with_commit(HISTORY_CACHE_BYTES, |reader, commit| {
-            let never = || false;
-            let mut trees = Trees::new(reader, self.git.max_files, &never);
-            let root = trees.tree_of(&commit)?;
-            let (kind, id) = trees.lookup(&root, &self.path)?.ok_or_else(|| self.not_found())?;
-            let kind = tree_kind(kind);
-            if matches!(kind, TreeKind::Folder | TreeKind::Submodule) {
-                return Err(ManagerError::NotAFile {
-                    path: self.display_path(),
-                    found: describe_kind(kind),
-                });
+    pub(crate) fn blame(&self) -> Result<LineOrigins, ManagerError> {
+        self.with_trees(HISTORY_CACHE_BYTES, |trees, _, at| {
+            let (_, id) = self.file_entry(trees, &at)?;
+            if let Some(size) = trees.size(&id).filter(|size| *size > MAX_BLAMED_BYTES) {
+                return Err(self.too_large(size, MAX_BLAMED_BYTES));
             }
-            if let Ok((_, size)) = reader.header(&id)
-                && size > MAX_BLAMED_BYTES
-            {
-                let limit = MAX_BLAMED_BYTES;
-                return Err(ManagerError::FileTooLarge { path: self.display_path(), size, limit });
-            }
-            let mut trees = Trees::new(reader, self.git.max_files, &never);
             let until = Instant::now() + HISTORY_DEADLINE;
-            Ok(blame(&mut trees, &self.path, commit, until)?)
+            Ok(line_origins(trees, &self.path, at.commit, until)?)
         })
     }
 
     pub(crate) fn tree(&self) -> Result<Vec<TreeEntry>, ManagerError> {
-        self.with_objects(|reader, root| {
-            let (kind, id) = self.entry(reader, root)?;
-            let kind = tree_kind(kind);
+        self.with_trees(1, |trees, _, at| {
+            let (kind, id) = self.entry(trees, &at)?;
             if kind != TreeKind::Folder {
                 let found = describe_kind(kind);
                 return Err(ManagerError::NotAFolder { path: self.display_path(), found });
             }
-            let never = || false;
-            let children = Trees::new(reader, self.git.max_files, &never).children(&id)?;
-            let entries = children.into_iter().map(|(name, kind, id)| {
+            let entries = trees.children(&id)?.into_iter().map(|(name, kind, id)| {
                 let mut path = self.path.clone();
                 if !path.is_empty() {
                     path.push(b'/');
                 }
                 path.extend_from_slice(&name);
-                let kind = tree_kind(kind);
-                let size = match kind {
-                    TreeKind::Folder | TreeKind::Submodule => None,
-                    TreeKind::File | TreeKind::Executable | TreeKind::Symlink => {
-                        reader.header(&id).ok().map(|(_, size)| size)
-                    }
-                };
-                TreeEntry { name, path, kind, object: id.to_string(), size }
+                tree_entry(trees, path, kind, id)
             });
             Ok(entries.collect())
         })
     }
 }
 
-fn parse_cursor(cursor: &str) -> Result<Vec<ObjectId>, ManagerError> {
-    let ids = cursor.split('.').map(|id| ObjectId::from_hex(id.as_bytes()));
-    ids.collect::<Result<_, _>>().map_err(|_| ManagerError::InvalidCursor)
+pub(super) fn tree_entry(
+    trees: &mut Trees<'_, '_>,
+    path: Vec<u8>,
+    kind: EntryKind,
+    id: ObjectId,
+) -> TreeEntry {
+    let kind = tree_kind(kind);
+    let size = match kind {
+        TreeKind::Folder | TreeKind::Submodule => None,
+        TreeKind::File | TreeKind::Executable | TreeKind::Symlink => trees.size(&id),
+    };
+    let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default().to_vec();
+    TreeEntry { name, path, kind, object: id.to_string(), size }
 }
 
-fn unreadable(id: &str, detail: impl ToString) -> ManagerError {
+pub(super) fn unreadable(id: &str, detail: impl ToString) -> ManagerError {
     GitError::Object { id: id.to_owned(), detail: detail.to_string() }.into()
 }
 

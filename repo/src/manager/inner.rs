@@ -17,6 +17,7 @@ use super::counters::{MirrorCounters, UsageCounters};
 use super::pauses::Pauses;
 use super::query_cache::QueryCache;
 use super::remote_access::RemoteAccess;
+use super::revisions::Ancestries;
 use super::running::RunningJobs;
 use super::shutdown::Shutdown;
 use super::types::PartPlacer;
@@ -51,6 +52,7 @@ pub(crate) struct Inner {
     pub(crate) planned_jobs: QueryCache<Vec<Job>>,
     pub(crate) compared: tokio::sync::Mutex<LastComparison>,
     pub(crate) mirrors_restored: MirrorCounters,
+    pub(crate) ancestries: Arc<Ancestries>,
     pub(crate) usage: UsageCounters,
     pub(crate) place_parts: OnceLock<Arc<PartPlacer>>,
 }
@@ -83,6 +85,7 @@ impl Inner {
             planned_jobs: QueryCache::default(),
             compared: Default::default(),
             mirrors_restored: MirrorCounters::default(),
+            ancestries: Arc::default(),
             usage: UsageCounters::default(),
             place_parts: OnceLock::new(),
             config,

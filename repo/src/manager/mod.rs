@@ -7,6 +7,7 @@ mod archive_requests;
 mod archiving;
 mod backlog;
 mod browse;
+mod commits;
 mod content_check;
 mod copies;
 mod counters;
@@ -28,6 +29,7 @@ mod query_cache;
 mod reconcile;
 mod remote_access;
 mod remotes;
+mod revisions;
 mod running;
 mod scheduler;
 mod shard_backend;
@@ -57,6 +59,7 @@ use aeterna_index::{RepositoryId, ShardSet};
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
+pub use commits::{ChangedFile, Comparison, Diff};
 pub use counters::RestoredMirrors;
 pub use document_source::{
     ACCOUNT_BRANCHES, DocumentSink, DocumentSource, Documents, ISSUE_BRANCHES, SCHEME as DOCUMENTS,

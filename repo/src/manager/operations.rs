@@ -11,7 +11,7 @@ use super::validation::{check_globs, check_name, shortened};
 use super::{Added, FileContent, ListFilter, NotIndexed, RepoManager, TreeEntry, blocking};
 use crate::ManagerError;
 use crate::catalog::{ForgeDescription, InsertOutcome, JobKind, NewRepository, Record};
-use crate::git::{Blame, FileLog, RemoteUrl};
+use crate::git::{Blame, FileLog, LineOrigins, PathLog, RemoteUrl};
 use crate::repository::{Event, EventKind, Repository, State};
 use crate::stage::Stage;
 
@@ -263,8 +263,8 @@ impl<'a> Operations<'a> {
         record.filter(is_there).ok_or_else(|| ManagerError::NotFound { what: id.to_string() })
     }
 
-    /// Prepares reading `path` at an indexed revision. Waits for the mirror if it is being restored.
-    async fn prepare_read(
+    /// Prepares reading `path` at a revision. Waits for the mirror if it is being restored.
+    pub(super) async fn prepare_read(
         &self,
         id: RepositoryId,
         revision: Option<&str>,
@@ -395,8 +395,9 @@ impl<'a> Operations<'a> {
         .await
     }
 
-    /// Reads a file. `revision` is an indexed branch or tag, or at least seven digits of its commit
-    /// id; `None` means the default branch.
+    /// Reads a file. `revision` is an indexed branch or tag, or a tag or commit in the history of
+    /// one, and may end in steps such as `~3` and `^2`. Seven digits of a commit id are enough.
+    /// `None` means the default branch.
     pub async fn file(
         &self,
         id: RepositoryId,
@@ -420,8 +421,21 @@ impl<'a> Operations<'a> {
         cursor: Option<String>,
         limit: usize,
     ) -> Result<FileLog, ManagerError> {
+        self.path_log(id, revision, (path, false), cursor, limit).await.map(FileLog::from)
+    }
+
+    /// Like [`Self::file_log`], but can follow a file to its former paths.
+    pub async fn path_log(
+        &self,
+        id: RepositoryId,
+        revision: Option<&str>,
+        (path, follows_renames): (&[u8], bool),
+        cursor: Option<String>,
+        limit: usize,
+    ) -> Result<PathLog, ManagerError> {
         let reading = self.prepare_read(id, revision, path).await?;
-        blocking::run("history", move || reading.log(cursor.as_deref(), limit)).await
+        blocking::run("history", move || reading.log(follows_renames, cursor.as_deref(), limit))
+            .await
     }
 
     /// Returns the commit of each line of a file, as far as it is found within seconds.
@@ -431,6 +445,16 @@ impl<'a> Operations<'a> {
         revision: Option<&str>,
         path: &[u8],
     ) -> Result<Blame, ManagerError> {
+        self.line_origins(id, revision, path).await.map(Blame::from)
+    }
+
+    /// Like [`Self::blame`], with the version before each change.
+    pub async fn line_origins(
+        &self,
+        id: RepositoryId,
+        revision: Option<&str>,
+        path: &[u8],
+    ) -> Result<LineOrigins, ManagerError> {
         let reading = self.prepare_read(id, revision, path).await?;
         blocking::run("blame", move || reading.blame()).await
     }

@@ -24,7 +24,7 @@ async fn files_and_folders_are_read_and_nothing_else() {
     let file = manager.file(id, None, b"dir/file.txt").await.unwrap();
     assert_eq!((file.content.as_slice(), file.revision.as_str()), (b"newer".as_slice(), "main"));
     assert_eq!((file.commit.as_str(), file.kind), (new.as_str(), TreeKind::File));
-    for rev in ["old", &old, &old[..7], &old.to_uppercase()] {
+    for rev in ["old", "main~1", "HEAD^", &old, &old[..7], &old.to_uppercase()] {
         let file = manager.file(id, Some(rev), b"dir/file.txt").await.unwrap();
         assert_eq!(file.content, b"content", "{rev}");
     }
@@ -65,7 +65,7 @@ async fn files_and_folders_are_read_and_nothing_else() {
     assert_eq!(code(None, "big/nothing").await, "path-not-found");
     assert_eq!(code(None, "dir").await, "not-a-file");
     assert_eq!(code(None, "big").await, "file-too-large");
-    for rev in ["not-indexed", "refs/heads/main", "main~1", "--all", "abc", &"0".repeat(40)] {
+    for rev in ["not-indexed", "refs/heads/main", "main~9", "--all", "abc", &"0".repeat(40)] {
         assert_eq!(code(Some(rev), "big").await, "revision-not-indexed", "{rev}");
     }
     assert_eq!(manager.tree(id, None, b"big").await.unwrap_err().code(), "not-a-folder");

@@ -42,6 +42,17 @@ impl Language {
         TABLE.by_name.get(&table::folded(name)).copied()
     }
 
+    /// Finds the language of a fenced code block in Markdown, by name, alias or extension: `python` or `py`.
+    #[must_use]
+    pub fn from_fence(name: &str) -> Option<Self> {
+        Self::from_name(name).or_else(|| {
+            let extension = format!(".{}", name.to_ascii_lowercase());
+            let languages = TABLE.by_extension.get(&extension)?;
+            let is_primary = |language: &&Self| TABLE.is_primary(**language, extension.as_bytes());
+            languages.iter().find(is_primary).or(languages.first()).copied()
+        })
+    }
+
     /// Returns all languages, sorted by name.
     pub fn all() -> impl ExactSizeIterator<Item = Self> + DoubleEndedIterator {
         (0..TABLE.entries.len()).map(|index| Self(u16::try_from(index).unwrap_or(u16::MAX)))

@@ -25,12 +25,18 @@ fn travel(journey: &str, server: &Server, values: &[&str]) {
 
 #[track_caller]
 fn travel_from(url: &str, journey: &str, values: &[&str]) {
-    let script = format!("{}/browser/journeys.mjs", variable("CARGO_MANIFEST_DIR"));
+    run_script("journeys.mjs", &[&[journey, url], values].concat());
+}
+
+/// Runs a script of `tests/browser/` with the browser, the folder of the modules, and `values`.
+#[track_caller]
+pub fn run_script(name: &str, values: &[&str]) {
+    let script = format!("{}/browser/{name}", variable("CARGO_MANIFEST_DIR"));
     let mut node = Command::new("node");
-    node.args([&*script, &variable(BROWSER), &variable(MODULES), journey, url]);
+    node.args([&*script, &variable(BROWSER), &variable(MODULES)]);
     let output = node.args(values).output().expect("Node.js is installed");
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{journey}: {said}");
+    assert!(output.status.success(), "{name} {values:?}: {said}");
 }
 
 /// Creates enough files for facets, one of them with many matches.
@@ -59,6 +65,14 @@ fn results_appear_while_typing_and_stay_on_the_way_back() {
     travel("completion", &server, &[]);
     travel("matches", &server, &[]);
     travel("file", &server, &["/r/owner/shop/-/file/src/m1.rs"]);
+}
+
+#[test]
+fn queries_are_typed_and_results_are_narrowed_in_a_browser() {
+    let (git, server) = (many_files(), Server::start());
+    server.add_whole(&git.url());
+    travel("typing", &server, &[]);
+    travel("results", &server, &[]);
 }
 
 #[test]
@@ -106,6 +120,8 @@ fn pages_have_no_barriers() {
         "/search?q=needle+lang:rustt",
         "/search?q=nothing+like+it",
         "/search?q=needle+cart+lunch",
+        "/search?q=needle+in+the+first+line",
+        "/search?q=needle+lang:rust+case:yes+select:repo",
         "/repositories",
         "/credentials",
         "/r/owner/shop",

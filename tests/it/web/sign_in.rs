@@ -32,14 +32,14 @@ impl Guarded {
         self.cli(ADMINISTRATOR, &["token", "create", "t", "--principal", name, "--role", role])
     }
 
-    fn send(&self, method: &str, target: &str, cookie: &str, form: &str) -> Reply {
+    pub fn send(&self, method: &str, target: &str, cookie: &str, form: &str) -> Reply {
         let request = Request::new(method, target).header("Accept", PAGES).header("Cookie", cookie);
         let kind = "application/x-www-form-urlencoded";
         request.body(kind, form.as_bytes()).send(self.server.address)
     }
 
     /// Signs in with a token and returns the session's cookie.
-    fn sign_in(&self, token: &str) -> String {
+    pub fn sign_in(&self, token: &str) -> String {
         let form = format!("token={token}&to={}", escape("/search?q=needle"));
         let reply = self.send("POST", "/sign-in", "", &form);
         assert_eq!((reply.status, reply.header("location")), (303, Some("/search?q=needle")));
@@ -93,10 +93,17 @@ fn a_hidden_repository_has_no_pages() {
         "/-/events",
         "/-/not-indexed",
         "/-/tree/src",
+        "/-/tree/src?part=tree",
+        "/-/find/?q=cart",
+        "/-/branches/README",
+        "/-/name/src/cart.rs?q=needle",
         "/-/file/README",
         "/-/raw/README",
         "/-/blame/README",
         "/-/history/README",
+        "/-/commit/HEAD",
+        "/-/commits",
+        "/-/compare?base=HEAD",
     ] {
         let target = |name: &str| format!("/r/owner/{name}{part}");
         assert_eq!(guarded.send("GET", &target("shop"), &developer, "").status, 200, "{part}");

@@ -1,35 +1,16 @@
 //! Syntax highlighting with the queries that the tree-sitter grammars provide.
 
-use std::ops::Range;
 use std::sync::atomic::AtomicUsize;
 
 use tree_sitter::{CaptureQuantifier, Query};
 use tree_sitter_highlight::{HighlightConfiguration, HighlightEvent, Highlighter};
 
+use super::style::{Style, Styles};
 use crate::grammar::Grammar;
 use crate::grammars;
 
-/// Larger texts, in bytes, get no colours.
-const MAX_COLOURED: usize = 1 << 20;
-
-/// The category of a token, which determines its colour.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Style {
-    Comment,
-    /// A string or character.
-    String,
-    /// A number or another literal.
-    Constant,
-    Keyword,
-    Type,
-    /// The name of a function.
-    Function,
-    /// An attribute or annotation.
-    Attribute,
-}
-
-/// Coloured pieces of a text, ascending and without overlaps.
-pub type Styles = Vec<(Range<usize>, Style)>;
+/// Larger texts, in bytes, are not parsed.
+const MAX_PARSED: usize = 1 << 20;
 
 /// Styles by capture name. The longest matching name wins, and `function` also matches `function.method`.
 const CAPTURES: &[(&str, Style)] = &[
@@ -56,38 +37,13 @@ const CAPTURES: &[(&str, Style)] = &[
     ("tag", Style::Keyword),
 ];
 
-impl Style {
-    /// A one-letter name, which style sheets use as a class.
-    #[inline]
-    pub fn class(self) -> &'static str {
-        match self {
-            Self::Comment => "c",
-            Self::String => "s",
-            Self::Constant => "n",
-            Self::Keyword => "k",
-            Self::Type => "t",
-            Self::Function => "f",
-            Self::Attribute => "a",
-        }
-    }
-}
-
-/// Returns the colours of a text. `language` is linguist's name. The result is empty if the language has no queries,
-/// the text is too large, or `stop` becomes non-zero.
-pub fn colours(language: &str, text: &[u8], stop: &AtomicUsize) -> Styles {
+/// Returns `None` if the language has no queries, the text is too large, or `stop` becomes non-zero.
+pub fn colours(language: &str, text: &[u8], stop: &AtomicUsize) -> Option<Styles> {
     let grammar = grammars_with_queries().find(|grammar| grammar.languages.contains(&language));
-    let configuration = grammar.and_then(configuration);
-    let Some(configuration) = configuration.filter(|_| text.len() <= MAX_COLOURED) else {
-        return Styles::new();
-    };
+    let configuration = configuration(grammar.filter(|_| text.len() <= MAX_PARSED)?)?;
     let mut highlighter = Highlighter::new();
     let events = highlighter.highlight(configuration, text, None, Some(stop), |_| None);
-    events.ok().and_then(collect_styles).unwrap_or_default()
-}
-
-/// Returns linguist's names of the languages that have colours.
-pub fn languages() -> impl Iterator<Item = &'static str> {
-    grammars_with_queries().flat_map(|grammar| grammar.languages).copied()
+    collect_styles(events.ok()?)
 }
 
 fn grammars_with_queries() -> impl Iterator<Item = &'static Grammar> {
@@ -156,6 +112,7 @@ fn collect_styles(
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use crate::highlight::{colours, languages};
     use crate::languages::Language;
 
     #[test]
@@ -164,6 +121,7 @@ mod tests {
             assert!(configuration(grammar).is_some(), "{grammar:?}");
             for name in grammar.languages {
                 assert_eq!(Language::from_name(name).unwrap().name(), *name);
+                assert!(languages().any(|known| known == *name), "{name} has no lexicon");
             }
         }
     }
@@ -178,6 +136,16 @@ mod tests {
     }
 
     #[test]
+    fn the_lexer_colours_what_is_not_parsed() {
+        let line = "fn a() {}\n";
+        for (lines, stop) in [(MAX_PARSED / line.len() + 1, 0), (5_000, 1)] {
+            let found = colours("Rust", line.repeat(lines).as_bytes(), &AtomicUsize::new(stop));
+            assert_eq!(found.len(), 2 * lines);
+        }
+        assert_eq!(colours("JSON", b"1", &AtomicUsize::new(0)), [(0..1, Style::Constant)]);
+    }
+
+    #[test]
     fn code_has_colours() {
         let text = b"// why\nfn main() { let x: u8 = \"s\"; }\n";
         let found = colours("Rust", text, &AtomicUsize::new(0));
@@ -189,7 +157,6 @@ mod tests {
         assert_eq!(of(Style::Comment), ["// why"]);
         assert_eq!(of(Style::Keyword), ["fn", "let"]);
         assert_eq!((of(Style::Function), of(Style::String)), (vec!["main"], vec!["\"s\""]));
-        assert!(colours("Rust", text, &AtomicUsize::new(1)).is_empty() || found.len() < 10);
         assert!(colours("No such language", text, &AtomicUsize::new(0)).is_empty());
     }
 }

@@ -1,0 +1,226 @@
+// The search box of every page: colours, suggestions and recent searches. It uses the functions of app.js.
+
+const list = $('#suggestions');
+
+// Colours. An input cannot have them, so a copy of its text lies over it.
+
+const QUALIFIERS = 'repo|r|org|user|path|file|f|lang|language|l|sym|symbol|content|c|rev|branch|b|type|select|is|archived|'
+  + 'fork|licen[cs]e|topic|author|label|state|milestone|mentions|created|updated|before|after|count|timeout|case|patterntype';
+/** Each group is named after the class that colours it in code. */
+const TOKENS = new RegExp([
+  `(?<f>(?<=^|[\\s(])-?(?:${QUALIFIERS}):)`,
+  String.raw`(?<s>"(?:\\.|[^"\\])*"?)`,
+  String.raw`(?<n>(?<=^|[\s(:-])/(?:\\.|[^/\\])+/(?=$|[\s)]))`,
+  String.raw`(?<k>(?<=^|[\s()])(?:AND|OR|NOT)(?=$|[\s(]))`,
+].join('|'), 'gi');
+const colours = make('div', { id: 'colours', ariaHidden: 'true' });
+
+function follow() {
+  colours.scrollLeft = box.scrollLeft;
+}
+
+function paint() {
+  const parts = [];
+  let end = 0;
+  for (const { 0: text, index, groups } of box.value.matchAll(TOKENS)) {
+    // In lower case, operators are words.
+    if (groups.k && text !== text.toUpperCase()) continue;
+    const className = Object.keys(groups).find((name) => groups[name]);
+    parts.push(box.value.slice(end, index), make('span', { className }, text));
+    end = index + text.length;
+  }
+  colours.replaceChildren(...parts, box.value.slice(end));
+  follow();
+}
+
+box.after(colours);
+for (const type of ['input', 'focus']) box.addEventListener(type, paint);
+for (const type of ['scroll', 'blur', 'keyup']) box.addEventListener(type, follow);
+addEventListener('pageshow', paint);
+paint();
+
+// Recent searches. They may name repositories, so only the person who made them gets them.
+
+const MAX_RECENT = 8;
+/** Recent searches among the suggestions once something is typed. */
+const MAX_RECENT_SUGGESTED = 2;
+const STORE = `recent searches of ${home}`;
+const { visitor } = document.body.dataset;
+
+/** Browsers may refuse storage; there are no recent searches then. */
+function withStorage(use) {
+  try {
+    return use(localStorage);
+  } catch (error) {
+    console.warn(error);
+    return undefined;
+  }
+}
+
+function recent() {
+  const stored = withStorage((storage) => JSON.parse(storage.getItem(STORE)));
+  return stored?.visitor === visitor ? stored.queries : [];
+}
+
+function remember() {
+  const query = box.value.trim();
+  const queries = [query, ...recent().filter((other) => other !== query)].slice(0, MAX_RECENT);
+  if (query) withStorage((storage) => storage.setItem(STORE, JSON.stringify({ visitor, queries })));
+}
+
+function forget() {
+  withStorage((storage) => storage.removeItem(STORE));
+}
+
+function listRecent() {
+  const [section, queries] = [$('#recent'), recent()];
+  if (!section) return;
+  section.hidden = queries.length === 0;
+  const item = (query) => make('li', {}, make('a', { href: pageOf(query) }, make('code', {}, query)));
+  $('ul', section).replaceChildren(...queries.map(item));
+}
+
+addEventListener('click', (event) => {
+  if (event.target.closest?.('.hit a')) remember();
+  if (!event.target.closest?.('#recent button')) return;
+  forget();
+  listRecent();
+  box.focus();
+});
+$('form[action$="/sign-out"]')?.addEventListener('submit', forget);
+// results.js has replaced the page's content, and maybe the query.
+addEventListener('results', () => {
+  paint();
+  listRecent();
+});
+addEventListener('pageshow', listRecent);
+listRecent();
+
+// Suggestions for the word at the caret.
+
+const fetchSuggestions = latest();
+/** Each has a `text`; a `target` if it opens a page, or `isRecent` if it is a whole query. */
+let options = [];
+let chosen = -1;
+/** False after Enter or Escape, so that a late answer does not open the list again. */
+let isWanted = false;
+
+function word() {
+  const before = box.value.slice(0, box.selectionStart);
+  return before.slice(before.search(/\S*$/));
+}
+
+const completes = (option) => Boolean(option) && !option.target && !option.isRecent;
+
+/** Chooses an option; before the first and after the last there is none. */
+function choose(number) {
+  chosen = (number + options.length + 1) % (options.length + 1);
+  if (chosen === options.length) chosen = -1;
+  $$('li', list).forEach((item, at) => item.setAttribute('aria-selected', String(at === chosen)));
+  if (chosen < 0) box.removeAttribute('aria-activedescendant');
+  else box.setAttribute('aria-activedescendant', `suggestion-${chosen}`);
+}
+
+function itemOf({ text, about = '', target, isRecent }, at) {
+  const kind = isRecent ? 'Recent' : target?.kind;
+  const item = make('li', { id: `suggestion-${at}` }, make('code', {}, target?.name ?? text), make('span', {}, about));
+  item.setAttribute('role', 'option');
+  if (kind) item.append(make('small', {}, kind));
+  return item;
+}
+
+/** Shows options. The chosen one stays chosen while it is among them. */
+function show(found) {
+  const text = options[chosen]?.text;
+  options = found;
+  list.replaceChildren(...options.map(itemOf));
+  list.hidden = options.length === 0;
+  box.setAttribute('aria-expanded', String(options.length > 0));
+  choose(options.findIndex((option) => option.text === text));
+  // results.js shows no error for a value that is being chosen.
+  const isCompleting = completes(options[0]) && word().includes(':');
+  box.dispatchEvent(new CustomEvent('completing', { detail: isCompleting }));
+}
+
+function close() {
+  isWanted = false;
+  show([]);
+}
+
+function recentOptions() {
+  const typed = box.value.trimStart();
+  const longer = recent().filter((query) => query.startsWith(typed) && query !== typed.trimEnd());
+  return longer.slice(0, typed ? MAX_RECENT_SUGGESTED : MAX_RECENT).map((text) => ({ text, isRecent: true }));
+}
+
+async function suggest() {
+  const [current, caret] = [word(), box.selectionStart];
+  const q = box.value.slice(0, caret - current.length) + box.value.slice(caret).replace(/^\S+/, '');
+  const isName = isWanted && /^[-(]*[\p{L}_]/u.test(current);
+  const found = isName ? JSON.parse(await fetchSuggestions(`${home}suggest?${new URLSearchParams({ word: current, q })}`)) : [];
+  if (isWanted && current === word()) show([...found, ...recentOptions()]);
+}
+
+function open() {
+  isWanted = true;
+  quietly(suggest());
+}
+
+function insert({ text, isRecent }) {
+  const end = box.selectionStart;
+  if (isRecent) box.value = text;
+  else box.setRangeText(text.endsWith(':') ? text : `${text} `, end - word().length, end, 'end');
+  show([]);
+  box.dispatchEvent(new Event('input'));
+}
+
+function take(option) {
+  if (option.target) {
+    remember();
+    close();
+    location.assign(home + option.target.link.slice(1));
+    return;
+  }
+  insert(option);
+  if (option.isRecent) box.form.requestSubmit();
+}
+
+const suggestSoon = after(90, () => quietly(suggest()));
+
+for (const [name, value] of Object.entries({
+  role: 'combobox', 'aria-autocomplete': 'list', 'aria-controls': 'suggestions', 'aria-expanded': 'false',
+})) box.setAttribute(name, value);
+box.addEventListener('input', () => {
+  // Until those of the new word come, the suggestions that still fit stay.
+  const typed = word().toLowerCase();
+  show(options.filter((option) => typed && option.text.toLowerCase().includes(typed)));
+  // The start page lists recent searches itself.
+  isWanted = box.value !== '';
+  suggestSoon();
+});
+box.addEventListener('click', () => box.value || open());
+box.addEventListener('blur', close);
+box.form.addEventListener('submit', () => {
+  remember();
+  close();
+});
+// The box keeps the focus.
+list.addEventListener('mousedown', (event) => event.preventDefault());
+list.addEventListener('click', (event) => {
+  const option = options[$$('li', list).indexOf(event.target.closest('li'))];
+  if (option) take(option);
+});
+box.addEventListener('keydown', (event) => {
+  if (event.isComposing) return;
+  const isTab = event.key === 'Tab' && !event.shiftKey;
+  if (event.key === 'ArrowDown' && list.hidden) open();
+  // Browsers would empty the box.
+  else if (event.key === 'Escape') list.hidden ? box.blur() : close();
+  else if (list.hidden) return;
+  else if (event.key === 'ArrowDown') choose(chosen + 1);
+  else if (event.key === 'ArrowUp') choose(chosen - 1);
+  else if (isTab && (chosen >= 0 || completes(options[0]))) insert(options[Math.max(chosen, 0)]);
+  else if (event.key === 'Enter' && chosen >= 0) take(options[chosen]);
+  else return;
+  event.preventDefault();
+});

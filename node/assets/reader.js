@@ -1,0 +1,582 @@
+// The pages of files and folders: tree, pickers, lines, matches, names and keys. No page needs this script.
+
+/** Milliseconds that the pointer rests on a name before its definition is looked up. */
+const HOVER_DELAY = 350;
+/** Milliseconds after a key before a picker asks the server. */
+const TYPING_DELAY = 40;
+/** Maximum number of remembered answers about names. */
+const MAX_CARDS = 200;
+/** Maximum number of highlighted occurrences of a name. */
+const MAX_OCCURRENCES = 2000;
+const NAME = /[\p{L}\p{N}_$]+/gu;
+
+const $ = (selector, within = document) => within.querySelector(selector);
+const $$ = (selector, within = document) => [...within.querySelectorAll(selector)];
+const element = (tag, properties) => Object.assign(document.createElement(tag), properties);
+const isModified = (event) => event.ctrlKey || event.metaKey || event.altKey;
+const say = (text) => { $('#said').textContent = text; };
+const reader = $('.reader');
+const code = $('.reader .code');
+
+/** Browsers may refuse to store anything; settings then last as long as the page. */
+function setting(name, value) {
+  try {
+    if (value !== undefined) localStorage.setItem(`reader.${name}`, value);
+    return localStorage.getItem(`reader.${name}`);
+  } catch {
+    return value;
+  }
+}
+
+function address(link, parameters) {
+  const url = new URL(link, location.href);
+  for (const [name, value] of Object.entries(parameters)) url.searchParams.set(name, value);
+  return url;
+}
+
+/** Fetches markup that the server rendered. A failure is rendered as its reason. */
+async function fragment(url, signal) {
+  try {
+    const response = await fetch(url, { signal });
+    // The session has ended.
+    if (response.redirected) location.reload();
+    if (!response.ok) throw new Error((await response.json()).detail);
+    return new DOMParser().parseFromString(await response.text(), 'text/html').body;
+  } catch (error) {
+    const body = element('div', { isFailure: true });
+    body.append(element('p', { className: 'error', textContent: `The request failed: ${error.message}` }));
+    return body;
+  }
+}
+
+/** Like `fragment`, but a later call ends an earlier one, which then gives nothing. */
+function latest() {
+  let running;
+  return async (url) => {
+    running?.abort();
+    running = new AbortController();
+    const { signal } = running;
+    const body = await fragment(url, signal);
+    return signal.aborted ? undefined : body;
+  };
+}
+
+/** Moves the focus with the arrow keys among the visible links and fields of a list. */
+function arrows(list) {
+  list.addEventListener('keydown', (event) => {
+    const by = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (!by || isModified(event)) return;
+    const stops = $$('a:not(.skip), input', list).filter((stop) => stop.checkVisibility());
+    stops[stops.indexOf(event.target) + by]?.focus();
+    event.preventDefault();
+  });
+}
+
+// Pickers of files and branches. The focus stays in the field, and the arrows move a mark.
+
+for (const form of $$('.picker')) {
+  const [field, choices, load] = [form.elements.q, $('.choices', form), latest()];
+  const id = `choice-${$$('.picker').indexOf(form)}`;
+  let [chosen, timer, pending] = [0];
+  const choose = (number) => {
+    const links = $$('a', choices);
+    chosen = (number + links.length) % links.length || 0;
+    $('ul', choices)?.toggleAttribute('hidden', !links.length);
+    if (links.length) Object.assign($('ul', choices), { id, role: 'listbox', ariaLabel: field.ariaLabel });
+    links.forEach((link, at) => {
+      link.parentNode.role = 'none';
+      Object.assign(link, { id: `${id}-${at}`, role: 'option', ariaSelected: at === chosen, tabIndex: -1 });
+    });
+    Object.assign(field, { role: 'combobox', ariaExpanded: links.length > 0 });
+    field.setAttribute('aria-controls', id);
+    field.setAttribute('aria-activedescendant', links[chosen]?.id ?? '');
+    links[chosen]?.scrollIntoView({ block: 'nearest' });
+  };
+  const refresh = () => {
+    clearTimeout(timer);
+    timer = undefined;
+    pending = load(address(form.action, { ...Object.fromEntries(new FormData(form)), part: 'list' })).then((body) => {
+      if (!body) return;
+      choices.replaceChildren(...($('.choices', body) ?? body).childNodes);
+      choose(0);
+      say($('p', choices)?.textContent ?? '');
+    });
+  };
+  field.addEventListener('input', () => {
+    clearTimeout(timer);
+    timer = setTimeout(refresh, TYPING_DELAY);
+  });
+  field.addEventListener('keydown', (event) => {
+    const by = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    const popup = form.closest('[popover]');
+    if (by) choose(chosen + by);
+    else if (event.key === 'Escape' && popup) popup.hidePopover();
+    else return;
+    event.preventDefault();
+  });
+  form.addEventListener('submit', async (event) => {
+    event.preventDefault();
+    if (timer) refresh();
+    await pending;
+    $$('a', choices)[chosen]?.click();
+  });
+  form.closest('[popover]')?.addEventListener('beforetoggle', (event) => {
+    if (event.newState !== 'open') return;
+    field.select();
+    if (!$('a', choices)) refresh();
+  });
+  choose(0);
+}
+
+// The tree and the outline are columns of a wide window, and popovers of a narrow one.
+
+const tree = $('#tree');
+
+function revealCurrent() {
+  const current = $('[aria-current]', tree);
+  if (current) tree.scrollTop = current.offsetTop - tree.clientHeight / 3;
+}
+
+for (const button of $$('.toggle')) {
+  const side = button.popoverTargetElement;
+  const isColumn = () => getComputedStyle(side).getPropertyValue('--is-column');
+  const show = (state) => {
+    reader.classList.toggle(`without-${side.id}`, state === 'hidden');
+    button.ariaExpanded = isColumn() ? state !== 'hidden' : null;
+  };
+  show(setting(side.id));
+  button.addEventListener('click', (event) => {
+    if (!isColumn()) return;
+    event.preventDefault();
+    const isCovered = side !== tree && $('#panel');
+    isCovered?.remove();
+    show(setting(side.id, isCovered || reader.matches(`.without-${side.id}`) ? 'shown' : 'hidden'));
+  });
+  arrows(side);
+}
+
+function prepareFolders() {
+  for (const link of $$('.folder > a', tree)) {
+    Object.assign(link, { role: 'button', ariaExpanded: link.nextElementSibling?.hidden === false });
+  }
+}
+
+async function toggleFolder(link) {
+  if (link.ariaBusy) return;
+  const list = link.nextElementSibling;
+  if (list?.matches('ul')) list.hidden = !list.hidden;
+  else {
+    link.ariaBusy = true;
+    const body = await fragment(address(link.href, { part: 'tree' }));
+    link.ariaBusy = null;
+    list?.remove();
+    link.after(...body.children);
+  }
+  prepareFolders();
+}
+
+/** Loads the entries that a folder left out, and keeps those that are there, which may be open. */
+async function completeFolder(link) {
+  const list = link.closest('ul');
+  const body = await fragment(address(link.href, { part: 'tree' }));
+  if (body.isFailure) return location.assign(link.href);
+  const key = (item) => item.firstChild.getAttribute('href');
+  const known = new Map($$(':scope > :not(.more)', list).map((item) => [key(item), item]));
+  const items = $$('li', body).map((item) => (key(item) && known.get(key(item))) || item);
+  const next = link.parentNode.previousSibling && items.indexOf(link.parentNode.previousElementSibling) + 1;
+  list.replaceChildren(...items);
+  list.dataset.loaded = '';
+  items[next || 0]?.firstChild.focus();
+  return prepareFolders();
+}
+
+if (tree) {
+  prepareFolders();
+  revealCurrent();
+  tree.addEventListener('toggle', revealCurrent);
+  tree.addEventListener('click', (event) => {
+    const link = event.target.closest('.folder > a, ul:not([data-loaded]) > .more > a');
+    if (!link || isModified(event) || event.shiftKey) return;
+    event.preventDefault();
+    (link.role ? toggleFolder : completeFolder)(link);
+  });
+  tree.addEventListener('keydown', (event) => {
+    const link = event.target;
+    const flips = { ArrowRight: 'false', ArrowLeft: 'true', ' ': link.ariaExpanded }[event.key];
+    if (flips === undefined || isModified(event)) return;
+    if (link.role && flips === link.ariaExpanded) toggleFolder(link);
+    else if (event.key === 'ArrowLeft') link.closest('ul')?.previousElementSibling?.focus();
+    event.preventDefault();
+  });
+}
+
+if (reader) {
+  // The bar may wrap, and the columns begin below it.
+  const bar = $('.bar', reader);
+  new ResizeObserver(() => document.documentElement.style.setProperty('--bar', `${bar.offsetHeight}px`)).observe(bar);
+}
+
+// Lines and ranges: #L10-L20.
+
+function selectedLines() {
+  const [, first, last] = /^#L(\d+)(?:-L(\d+))?$/.exec(location.hash) ?? [];
+  return first ? [Number(first), Number(last ?? first)].sort((a, b) => a - b) : [];
+}
+
+function markLines() {
+  $$('.numbers a.on').forEach((link) => link.classList.remove('on'));
+  const [first, last] = selectedLines();
+  for (let line = first; line <= last && $(`#L${line}`); line += 1) $(`#L${line}`).classList.add('on');
+  for (const link of $$('[data-lines]')) link.hash = location.hash;
+  for (const link of $$('[data-range]')) {
+    link.hash = first ? link.dataset[first === last ? 'line' : 'range'].replace('{1}', first).replace('{2}', last) : '';
+  }
+}
+
+function selectLines(first, last = first) {
+  history.replaceState(null, '', first === last ? `#L${first}` : `#L${Math.min(first, last)}-L${Math.max(first, last)}`);
+  markLines();
+}
+
+function showLines() {
+  markLines();
+  $('.numbers a.on')?.scrollIntoView();
+}
+
+const lineHeight = () => parseFloat(getComputedStyle($('.text')).lineHeight);
+
+/** Returns the number of the line in which an element or a range of a block's text begins. */
+function lineOf(part, text) {
+  const below = part.getBoundingClientRect().top - text.getBoundingClientRect().top;
+  return Number($('.numbers a', text.parentNode).textContent) + Math.round(below / lineHeight());
+}
+
+if (code) {
+  code.classList.add('scripted');
+  addEventListener('hashchange', () => {
+    $$(':popover-open').forEach((popup) => popup.hidePopover());
+    markLines();
+    if (location.hash.includes('-')) showLines();
+  });
+  markLines();
+  const isFirstVisit = performance.getEntriesByType('navigation')[0]?.type === 'navigate';
+  if (isFirstVisit) showLines();
+  code.addEventListener('click', (event) => {
+    const link = event.target.closest('.numbers a');
+    if (!link || isModified(event)) return;
+    event.preventDefault();
+    const line = Number(link.textContent);
+    selectLines((event.shiftKey && selectedLines()[0]) || line, line);
+  });
+  $('#line').addEventListener('submit', (event) => {
+    event.preventDefault();
+    const lines = Number($$('.numbers').at(-1).lastElementChild.textContent);
+    selectLines(...$('#line input').value.split('-').map((line) => Math.min(Math.max(Number(line), 1), lines)));
+    $('#line').reset();
+    $('#line').hidePopover();
+    code.focus({ preventScroll: true });
+    showLines();
+  });
+  $('#outline input[name=q]')?.addEventListener('input', ({ target }) => {
+    const wanted = target.value.trim().toLowerCase();
+    for (const item of $$('#outline li')) item.hidden = !item.textContent.toLowerCase().includes(wanted);
+  });
+}
+
+// The matches of the query.
+
+const marks = code ? $$('mark', code) : [];
+let match = -1;
+
+function showMatch(number) {
+  marks[match]?.classList.remove('on');
+  match = (number + marks.length) % marks.length;
+  marks[match].classList.add('on');
+  $('.matches a').textContent = `${match + 1} of ${marks.length}${'cut' in $('.matches').dataset ? '+' : ''}`;
+}
+
+/** Returns the first match in or after a line, or their number if there is none. */
+function matchFrom(line) {
+  const number = $(`#L${line}`);
+  const isAfter = (mark) => (number.closest('.block').contains(mark)
+    ? lineOf(mark, mark.closest('.text')) >= line
+    : number.compareDocumentPosition(mark) & Node.DOCUMENT_POSITION_FOLLOWING);
+  const found = number ? marks.findIndex(isAfter) : 0;
+  return found < 0 ? marks.length : found;
+}
+
+if (marks.length) {
+  const lineOfMatch = () => lineOf(marks[match], marks[match].closest('.text'));
+  if (selectedLines().length) showMatch(matchFrom(selectedLines()[0]));
+  for (const button of $$('[data-step]')) {
+    button.addEventListener('click', () => {
+      const [by, [line]] = [Number(button.dataset.step), selectedLines()];
+      const isAtMatch = match >= 0 && lineOfMatch() === line;
+      showMatch(isAtMatch ? match + by : matchFrom(line) + Math.min(by, 0));
+      marks[match].scrollIntoView({ block: 'center', inline: 'nearest' });
+      selectLines(lineOfMatch());
+      say(`Match ${$('.matches a').textContent}, line ${lineOfMatch()}`);
+    });
+  }
+}
+
+// The editor. Only the browser knows where the repository is cloned.
+
+const editor = $('#editor');
+
+function openEditor() {
+  const { folder, editor: kind } = editor.elements;
+  if (!folder.validity.valid) {
+    $('.opens').click();
+    return folder.focus();
+  }
+  setting('editor', kind.value);
+  setting(`clone.${editor.dataset.repository}`, folder.value);
+  const root = folder.value.replaceAll('\\', '/').replace(/\/$/, '').replace(/^(?!\/)/, '/');
+  const path = `${root}/${$('.reader [data-copy]').dataset.copy}`.split('/').map(encodeURIComponent).join('/');
+  const link = kind.value.replace('{line}', selectedLines()[0] ?? 1).replace('{path}', () => path.replace(/^\/(\w)%3A/, '/$1:'));
+  return element('a', { href: link }).click();
+}
+
+if (editor) {
+  const { folder, editor: kind } = editor.elements;
+  editor.hidden = false;
+  folder.value = setting(`clone.${editor.dataset.repository}`) ?? '';
+  kind.selectedIndex = Math.max([...kind.options].findIndex(({ value }) => value === setting('editor')), 0);
+  editor.addEventListener('submit', (event) => {
+    event.preventDefault();
+    $('#open').hidePopover();
+    openEditor();
+  });
+}
+
+// Names. They have no markup of their own, which would double the size of a page.
+
+const blocks = new WeakMap();
+
+/** Returns the text nodes of a block with their offsets, and its names. */
+function wordsOf(text) {
+  if (!blocks.has(text)) {
+    const [nodes, walker] = [[], document.createTreeWalker(text, NodeFilter.SHOW_TEXT)];
+    for (let start = 0; walker.nextNode(); start += walker.currentNode.length) nodes.push([walker.currentNode, start]);
+    const found = [...text.textContent.matchAll(NAME)].filter(([name]) => !/^\p{N}/u.test(name));
+    blocks.set(text, { nodes, words: found.map(({ 0: name, index }) => ({ text, name, start: index })) });
+  }
+  return blocks.get(text);
+}
+
+function rangeOf({ text, name, start }) {
+  const [range, { nodes }] = [new Range(), wordsOf(text)];
+  const [first, from] = nodes.findLast(([, at]) => at <= start);
+  const [last, until] = nodes.findLast(([, at]) => at < start + name.length);
+  range.setStart(first, start - from);
+  range.setEnd(last, start + name.length - until);
+  return range;
+}
+
+const isIn = (word, selector) => rangeOf(word).startContainer.parentNode.matches(selector);
+
+function wordAt(node, offset) {
+  const text = node?.parentElement?.closest('.text');
+  if (!text) return undefined;
+  const { nodes, words } = wordsOf(text);
+  const at = nodes.find(([one]) => one === node)?.[1] + offset;
+  return words.find(({ name, start }) => start <= at && at <= start + name.length);
+}
+
+function wordUnder({ clientX: x, clientY: y }) {
+  const caret = document.caretPositionFromPoint?.(x, y) ?? document.caretRangeFromPoint(x, y);
+  const word = wordAt(caret?.offsetNode ?? caret?.startContainer, caret?.offset ?? caret?.startOffset);
+  const box = word && rangeOf(word).getBoundingClientRect();
+  return box && box.left <= x && x <= box.right && !isIn(word, '.k, .hidden-char') ? word : undefined;
+}
+
+function highlight(kind, words) {
+  CSS.highlights?.set(kind, new Highlight(...words.slice(0, MAX_OCCURRENCES).map(rangeOf)));
+}
+
+const lookup = (name, part) => address($('#lookup').href, { rev: code.dataset.revision, q: name, part });
+const card = element('div', { id: 'card' });
+const cards = new Map();
+const loadPanel = latest();
+/** The name under the pointer or the keyboard's cursor. */
+let pointed;
+let cardTimer;
+
+async function showCard(word) {
+  if (cards.size >= MAX_CARDS) cards.clear();
+  if (!cards.has(word.name)) cards.set(word.name, fragment(lookup(word.name, 'card')));
+  const body = await cards.get(word.name);
+  if (body.isFailure) cards.delete(word.name);
+  if (pointed !== word || !body.children.length) return;
+  const more = element('button', { textContent: 'Uses', onclick: () => showPanel(word.name) });
+  card.replaceChildren(...body.cloneNode(true).children);
+  $('p', card).append(more);
+  reader.append(card);
+  const box = rangeOf(word).getBoundingClientRect();
+  const fitsBelow = box.bottom + card.offsetHeight < innerHeight || box.top < card.offsetHeight;
+  const left = Math.max(Math.min(box.left, document.documentElement.clientWidth - card.offsetWidth - 8), 8);
+  card.style.left = `${left + scrollX}px`;
+  card.style.top = `${(fitsBelow ? box.bottom : box.top - card.offsetHeight) + scrollY}px`;
+  if (document.activeElement === code) say(`${word.name}: ${$('p', card).textContent}`);
+}
+
+/** The card of the previous name stays for a moment, so that the pointer can reach it. */
+function point(word, isAtOnce) {
+  if (word === pointed) return;
+  pointed = word;
+  highlight('pointed', word ? [word] : []);
+  code.classList.toggle('at-name', Boolean(word));
+  clearTimeout(cardTimer);
+  if (isAtOnce) card.remove();
+  cardTimer = setTimeout(() => {
+    card.remove();
+    if (word && !isIn(word, '.c, .s')) showCard(word);
+  }, HOVER_DELAY);
+}
+
+function closePanel() {
+  if ($('#panel')?.contains(document.activeElement)) code.focus({ preventScroll: true });
+  $('#panel')?.remove();
+  highlight('uses', []);
+}
+
+function createPanel() {
+  const panel = element('aside', { id: 'panel', className: 'side', tabIndex: -1, ariaLabel: 'Definitions and uses' });
+  panel.append(element('button', { className: 'plain', textContent: '✕', ariaLabel: 'Close', onclick: closePanel }), element('div'));
+  arrows(panel);
+  return reader.appendChild(panel);
+}
+
+async function showPanel(name, takesFocus) {
+  clearTimeout(cardTimer);
+  card.remove();
+  $$(':popover-open').forEach((popup) => popup.hidePopover());
+  const panel = $('#panel') ?? createPanel();
+  const texts = $$('.text').filter((text) => text.textContent.includes(name));
+  highlight('uses', texts.flatMap((text) => wordsOf(text).words.filter((word) => word.name === name)));
+  if (takesFocus) panel.focus({ preventScroll: true });
+  panel.ariaBusy = true;
+  const body = await loadPanel(lookup(name, 'panel'));
+  if (!body) return;
+  panel.ariaBusy = null;
+  panel.lastChild.replaceChildren(...body.children);
+  panel.scrollTop = 0;
+  // Links into this file only scroll, so the panel stays.
+  const here = $('#lookup').pathname.replace('/-/name/', '/-/file/');
+  for (const link of $$('a:not(.rest)', panel)) {
+    const revision = new URL(link.href).searchParams.get('rev') ?? '';
+    if (link.pathname === here && revision === code.dataset.revision) link.href = link.hash;
+  }
+  if (document.activeElement === panel) $('a', panel)?.focus();
+  say($$('h2', panel).at(-1)?.textContent ?? panel.lastChild.textContent);
+}
+
+const namesOf = (text) => (text ? wordsOf(text).words.filter((word) => !isIn(word, '.k, .c, .s, .hidden-char')) : []);
+const lineOfWord = (word) => lineOf(rangeOf(word), word.text);
+
+/** Returns the selected name, or else the first one from the selected line, if that is visible, or from the top. */
+function firstName() {
+  const selection = getSelection();
+  const selected = !selection.isCollapsed && wordAt(selection.anchorNode, selection.anchorOffset);
+  if (selected) return selected;
+  const top = $('.bar', reader).getBoundingClientRect().bottom;
+  const line = $('.numbers a.on')?.getBoundingClientRect().top;
+  const from = line > top && line < innerHeight ? line - 2 : top;
+  const texts = $$('.text').filter((text) => text.parentNode.getBoundingClientRect().bottom > from);
+  return texts.slice(0, 2).flatMap(namesOf).find((word) => rangeOf(word).getBoundingClientRect().top >= from);
+}
+
+function nextName(word, key) {
+  const by = key === 'ArrowRight' || key === 'ArrowDown' ? 1 : -1;
+  const texts = $$('.text');
+  const near = [word.text, texts[texts.indexOf(word.text) + by]].map(namesOf);
+  const [own, beyond] = by > 0 ? near : near.map((words) => words.reverse());
+  const ahead = [...own.filter(({ start }) => (start - word.start) * by > 0), ...beyond];
+  const line = lineOfWord(word);
+  return ahead.find((other) => key === 'ArrowLeft' || key === 'ArrowRight' || lineOfWord(other) !== line) ?? word;
+}
+
+if (code) {
+  let hasCursor = false;
+  const moveCursor = (word) => {
+    hasCursor = Boolean(word);
+    point(word, true);
+    if (!word) return;
+    $(`#L${lineOfWord(word)}`)?.scrollIntoView({ block: 'nearest' });
+    const [box, frame] = [rangeOf(word), code].map((one) => one.getBoundingClientRect());
+    const gutter = $('.numbers', word.text.parentNode).offsetWidth;
+    code.scrollLeft += Math.max(box.right + 16 - frame.right, 0) + Math.min(box.left - gutter - frame.left, 0);
+    say(`${word.name}, line ${lineOfWord(word)}`);
+  };
+  code.addEventListener('pointermove', (event) => {
+    if (event.pointerType !== 'mouse' || (hasCursor && !event.movementX && !event.movementY)) return;
+    hasCursor = false;
+    point(event.buttons ? undefined : wordUnder(event));
+  });
+  code.addEventListener('pointerleave', () => hasCursor || point());
+  card.addEventListener('pointerenter', () => clearTimeout(cardTimer));
+  card.addEventListener('pointerleave', () => { cardTimer = setTimeout(() => card.remove(), HOVER_DELAY); });
+  card.addEventListener('click', (event) => event.target.closest('a') && card.remove());
+  code.addEventListener('click', (event) => {
+    const word = event.target.closest('.text') && getSelection().isCollapsed && wordUnder(event);
+    if (word && !isModified(event)) showPanel(word.name);
+  });
+  code.addEventListener('keydown', (event) => {
+    if (isModified(event) || event.shiftKey || event.target.closest('.beside')) return;
+    if (event.key === 'Enter' && hasCursor) showPanel(pointed.name, true);
+    else if (event.key === 'Enter') moveCursor(firstName());
+    else if (event.key.startsWith('Arrow') && hasCursor) moveCursor(nextName(pointed, event.key));
+    else return;
+    event.preventDefault();
+  });
+  reader.addEventListener('submit', (event) => {
+    if (!event.target.closest('#panel, #outline')) return;
+    event.preventDefault();
+    showPanel(event.target.elements.q.value.trim(), true);
+  });
+  addEventListener('keydown', (event) => {
+    if (event.key !== 'Escape' || event.defaultPrevented || $(':popover-open, dialog[open]')) return;
+    card.remove();
+    if ($('#panel')) closePanel();
+    else moveCursor();
+  });
+}
+
+// Keys.
+
+const button = (key) => $(`[data-key="${key}"]`) && (() => $(`[data-key="${key}"]`).click());
+
+function showPermalink() {
+  history.replaceState(null, '', $('[data-permalink]').href);
+  say('The address is now a permalink');
+}
+
+const keys = [
+  ['t', 'Go to a file', button('t')],
+  ['w', 'Choose a branch or tag', button('w')],
+  ['l', 'Go to a line', code && (() => $('#line').showPopover())],
+  ['y', 'Make the address a permalink', $('[data-permalink]') && showPermalink],
+  ['b', 'Show or hide blame', button('b')],
+  ['e', 'Open in the editor', editor && openEditor],
+  ['n', 'Next match', button('n')],
+  ['p', 'Previous match', button('p')],
+  ['s', 'Select a name: arrows move, Enter shows its uses', code && (() => {
+    code.focus({ preventScroll: true });
+    if (!pointed) code.dispatchEvent(new KeyboardEvent('keydown', { key: 'Enter' }));
+  })],
+].filter(([, , run]) => run);
+
+for (const [key, title] of keys) {
+  const term = element('dt');
+  term.append(element('kbd', { textContent: key }));
+  $('#keys dl')?.append(term, element('dd', { textContent: title }));
+}
+
+addEventListener('keydown', (event) => {
+  const found = keys.find(([key]) => key === event.key);
+  // A field keeps the focus for a moment after its dialog has closed.
+  if (!found || isModified(event) || event.target.closest?.('input, textarea, select, dialog')?.checkVisibility()) return;
+  event.preventDefault();
+  found[2]();
+});

@@ -1,0 +1,249 @@
+// The start page and the results page: results while typing, filters, and more lines of a result. It uses the functions of
+// app.js.
+
+const parse = (html) => new DOMParser().parseFromString(html, 'text/html').body;
+const isPlain = (click) => !(click.ctrlKey || click.metaKey || click.shiftKey || click.altKey);
+const say = (text) => { $('#said').textContent = text; };
+
+// Facets.
+
+const fetchFacets = latest();
+
+/** A first page knows only that there are more results than it has; the facets know how many. */
+function showTotal() {
+  const [total, all] = [$('#total'), $('#facets [data-documents]')];
+  if (total && all) total.textContent = total.textContent.replace(/^.*\+ .*(?= in )/, all.dataset.documents);
+}
+
+/** Replaces the facets. Unfolded lists stay unfolded, and the focus stays on its value. */
+async function loadFacets() {
+  const facets = $('#facets');
+  const query = facets?.dataset.query;
+  if (!query) return;
+  const html = await fetchFacets(`${home}search?part=facets&q=${encodeURIComponent(query)}`).catch((error) => {
+    if (error.name === 'AbortError') throw error;
+    console.warn(error);
+    return '';
+  });
+  if (facets.dataset.query !== query) return;
+  const titleOf = (element) => element.closest('section')?.firstElementChild.textContent;
+  const nameOf = (element) => `${titleOf(element)}\n${element.closest('li')?.querySelector('span').textContent}`;
+  const unfolded = $$('details[open]', facets).map(titleOf);
+  const focused = facets.contains(document.activeElement) && nameOf(document.activeElement);
+  facets.replaceChildren(...parse(html).childNodes);
+  facets.removeAttribute('aria-busy');
+  for (const details of $$('details', facets)) details.open = unfolded.includes(titleOf(details));
+  if (focused) ($$('li a', facets).find((link) => nameOf(link) === focused) ?? facets).focus({ preventScroll: true });
+  showTotal();
+}
+
+// Results while typing. The address says which results the page shows.
+
+/** Milliseconds without a key after which a query counts as finished. */
+const PAUSE = 900;
+const fetchResults = latest();
+const loadFacetsSoon = after(400, () => quietly(loadFacets()));
+/** The parameters whose results are shown or on their way; null after a failure. */
+let asked = location.search;
+/** An answer that waits for a pause, because its query may be half typed. */
+let held;
+let isTyping = false;
+let isCompleting = false;
+/** Whether the next change of the query adds a step to the history, instead of changing this one. */
+let isKept = true;
+
+const queryOfAddress = () => (new URLSearchParams(location.search).get('q') ?? '').trim();
+
+function show(part) {
+  const [facets, results] = [$('#facets'), $('.results', part)];
+  const focused = document.activeElement;
+  const counted = $('#facets', part)?.dataset.query;
+  // The facets stay, so that they do not flicker and their drawer stays open.
+  if (facets && results && counted) {
+    $('.results').replaceWith(results);
+    facets.dataset.query = counted;
+    facets.setAttribute('aria-busy', 'true');
+  } else $('#main').replaceChildren(...part.childNodes);
+  if (!focused.isConnected) {
+    const same = $$('.switches a').find((link) => link.textContent === focused.textContent);
+    (same ?? $('#main')).focus({ preventScroll: true });
+  }
+  $$('.hit').forEach(equip);
+  const query = queryOfAddress();
+  document.title = query ? `${query} · Search · Aeterna` : 'Search · Aeterna';
+  say($('#total')?.textContent ?? $('#main h1')?.textContent ?? '');
+  dispatchEvent(new Event('results'));
+  if (isTyping) loadFacetsSoon();
+  else quietly(loadFacets());
+}
+
+function showHeld() {
+  if (!held || isTyping || isCompleting) return;
+  show(held);
+  held = undefined;
+}
+
+async function load() {
+  [asked, held] = [location.search, undefined];
+  try {
+    const part = parse(await fetchResults(`${home}search?part=results&${asked.slice(1)}`));
+    if ($('[data-doubtful]', part)) held = part;
+    else show(part);
+  } catch (error) {
+    if (error.name === 'AbortError') return;
+    const texts = [make('h1', {}, 'The search failed'), make('p', {}, error.message), make('p', {}, 'Press Enter to try again.')];
+    [asked, held] = [null, make('div', {}, make('section', { className: 'notice bad' }, ...texts))];
+  }
+  showHeld();
+}
+
+/** Shows the first results of the query in the box, unless they are there. */
+function ask() {
+  const query = box.value.trim();
+  if (query !== queryOfAddress() || new URLSearchParams(location.search).has('cursor')) {
+    history[isKept ? 'pushState' : 'replaceState'](null, '', pageOf(query));
+    isKept = false;
+    scrollTo(0, 0);
+  }
+  if (asked !== location.search) load();
+}
+
+function finish() {
+  isTyping = false;
+  showHeld();
+}
+
+const askSoon = atMostEvery(60, ask);
+const finishSoon = after(PAUSE, finish);
+
+function typed() {
+  isTyping = true;
+  askSoon();
+  finishSoon();
+}
+
+box.addEventListener('input', typed);
+box.addEventListener('completing', (event) => {
+  isCompleting = event.detail;
+  // The list also changes with a key, of which `typed` has yet to hear.
+  setTimeout(showHeld);
+});
+box.form.addEventListener('submit', (event) => {
+  event.preventDefault();
+  ask();
+  finish();
+  isKept = true;
+});
+addEventListener('popstate', () => {
+  if (asked === location.search) return;
+  box.value = queryOfAddress();
+  [isKept, isTyping] = [true, false];
+  load();
+});
+
+// Filters change the results in place.
+addEventListener('click', (event) => {
+  const link = event.target.closest?.('#facets li a, .filters a, .switches a');
+  if (!link || !isPlain(event)) return;
+  event.preventDefault();
+  // These links belong to an earlier query.
+  if (link.closest('[aria-busy]')) return;
+  link.closest('#facets')?.setAttribute('aria-busy', 'true');
+  box.value = new URL(link.href).searchParams.get('q');
+  [isKept, isTyping] = [true, false];
+  ask();
+  isKept = true;
+});
+
+// The lines of a result.
+
+/** Lines that one click adds above and below. */
+const CONTEXT = 5;
+/** Maximum number of lines that the server sends at once. */
+const MAX_LINES = 300;
+/** Milliseconds that a click on text waits for a second one. */
+const DOUBLE_CLICK = 350;
+
+/** Links the lines that have no link in the page, and offers more of them. */
+function equip(hit) {
+  const page = $('h3 a', hit).href.split('#')[0];
+  const isFile = 'commit' in hit.dataset;
+  for (const number of $$('.number:not([href])', hit)) {
+    Object.assign(number, { href: isFile ? `${page}#L${number.textContent}` : page, tabIndex: -1 });
+  }
+  if (!isFile || !$(':scope > .lines', hit) || $('.expand', hit)) return;
+  const title = `Show ${CONTEXT} more lines around the matches`;
+  $('h3', hit).after(make('button', { type: 'button', className: 'expand plain', title }, 'More lines'));
+}
+
+const rowsOf = (chunks) => chunks.flatMap((chunk) => $$('.number', chunk))
+  .map((link) => ({ number: Number(link.textContent), cells: [link, link.nextElementSibling] }));
+
+/** Sorts rows, and splits them where lines are missing. */
+function runs(rows) {
+  const all = [];
+  for (const row of rows.sort((a, b) => a.number - b.number)) {
+    if (row.number <= all.at(-1)?.at(-1).number + 1) all.at(-1).push(row);
+    else all.push([row]);
+  }
+  return all;
+}
+
+async function expand(hit) {
+  const visible = () => $$(':scope > .lines', hit);
+  const numbersOf = (rows) => new Set(rows.map((row) => row.number));
+  const before = numbersOf(rowsOf(visible()));
+  const near = [...before].flatMap((number) => Array.from({ length: 2 * CONTEXT + 1 }, (_, at) => number - CONTEXT + at));
+  const wanted = [...new Set(near)].filter((number) => number > 0 && !before.has(number)).slice(0, MAX_LINES);
+  const lines = runs(wanted.map((number) => ({ number }))).map((run) => `${run[0].number}-${run.at(-1).number}`);
+  const file = new URL($('h3 a', hit).href).pathname.slice(home.length);
+  const fetched = parse(await latest()(`${home}excerpt/${file}?rev=${hit.dataset.commit}&lines=${lines}`));
+
+  // Folded lines have their marks, so they are preferred.
+  const rows = rowsOf(visible());
+  rows.push(...rowsOf($$('details .lines', hit)).filter((row) => wanted.includes(row.number)));
+  const known = numbersOf(rows);
+  rows.push(...rowsOf($$('.lines', fetched)).filter((row) => !known.has(row.number)));
+  visible().forEach((chunk) => chunk.remove());
+  const button = $('.expand', hit);
+  button.after(...runs(rows).map((run) => make('div', { className: 'lines' }, ...run.flatMap((row) => row.cells))));
+  $$('details .lines', hit).filter((chunk) => !$('mark', chunk) && chunk.children.length <= 2).forEach((chunk) => chunk.remove());
+  $('details:not(:has(.lines))', hit)?.remove();
+  equip(hit);
+  const added = numbersOf(rows).size - before.size;
+  if (added === 0) button.textContent = 'Whole file';
+  say(added === 0 ? 'The whole file is shown' : `${added} more lines`);
+}
+
+/** Replaces the first matches of a file by all of them. */
+async function showAllMatches(link) {
+  const [file, ...others] = $$('.hit', parse(await latest()(`${link.href}&part=results`)));
+  if (!file || others.length) throw new Error(`no single file: ${link.href}`);
+  const hit = link.closest('.hit');
+  hit.replaceChildren($('h3', hit), ...[...file.children].slice(1));
+  equip(hit);
+  $('h3 a', hit).focus({ preventScroll: true });
+}
+
+let opening;
+
+addEventListener('mousedown', () => clearTimeout(opening));
+addEventListener('click', (event) => {
+  const hit = event.target.closest?.('.hit');
+  if (!hit || !isPlain(event)) return;
+  const [button, all, line] = ['.expand', '.cut a', '.lines code'].map((selector) => event.target.closest(selector));
+  if (button) {
+    $('.error', hit)?.remove();
+    expand(hit).catch((error) => hit.append(make('p', { className: 'cut error', role: 'alert' }, `Cannot show more lines: ${error.message}`)));
+  } else if (all) {
+    event.preventDefault();
+    showAllMatches(all).catch(() => location.assign(all.href));
+  } else if (line && event.detail === 1 && getSelection().isCollapsed) {
+    opening = setTimeout(() => line.previousElementSibling.click(), DOUBLE_CLICK);
+  }
+});
+
+$$('.hit').forEach(equip);
+showTotal();
+// Keys may have come before this script.
+if (box.value !== box.defaultValue) typed();

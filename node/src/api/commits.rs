@@ -1,0 +1,231 @@
+//! Commits, lists of them, and the differences between two.
+
+use std::ops::Range;
+
+use aeterna_repo::git::{self, Patch, PatchHunk};
+use aeterna_repo::manager;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::history::{Commit, commit_time};
+use super::repos::TreeEntry;
+
+/// A commit with its message and parents.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CommitDetails {
+    /// Its id.
+    pub id: String,
+    /// Who wrote it, such as `Ada Lovelace <ada@example.org>`.
+    pub author: String,
+    /// When it was written.
+    pub authored_at: String,
+    /// Who committed it.
+    pub committer: String,
+    /// When it was committed.
+    pub committed_at: String,
+    /// The message, cut after 1 MiB.
+    pub message: String,
+    /// Ids of its parents.
+    pub parents: Vec<String>,
+}
+
+impl From<git::CommitDetails> for CommitDetails {
+    fn from(commit: git::CommitDetails) -> Self {
+        Self {
+            id: commit.about.id,
+            author: commit.about.author,
+            authored_at: commit_time(commit.authored),
+            committer: commit.committer,
+            committed_at: commit_time(commit.about.seconds),
+            message: commit.message,
+            parents: commit.parents,
+        }
+    }
+}
+
+/// A page of the commits of a revision.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CommitList {
+    /// Commit that `rev` names.
+    pub commit: String,
+    /// The commits, the newest first.
+    pub commits: Vec<Commit>,
+    /// `offset` of the next page; null on the last one.
+    pub next_offset: Option<usize>,
+    /// Whether the server lacks older commits, as in a shallow clone.
+    pub cut_off: bool,
+    /// The relation to `base`, if that was given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub divergence: Option<Divergence>,
+}
+
+/// The relation of a revision to a base.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Divergence {
+    /// Commit that `base` names.
+    pub base: String,
+    /// Newest common ancestor; null if there is none.
+    pub merge_base: Option<String>,
+    /// Number of commits that only the revision has.
+    pub ahead: usize,
+    /// Number of commits that only the base has.
+    pub behind: usize,
+}
+
+impl CommitList {
+    pub fn new(log: git::CommitLog, offset: usize) -> Self {
+        Self {
+            commit: log.commit,
+            next_offset: log.has_more.then_some(offset + log.commits.len()),
+            commits: log.commits.into_iter().map(Commit::from).collect(),
+            cut_off: log.is_cut_off,
+            divergence: log.divergence.map(|one| Divergence {
+                base: one.base,
+                merge_base: one.merge_base,
+                ahead: one.ahead,
+                behind: one.behind,
+            }),
+        }
+    }
+}
+
+/// How much a diff says about each file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum DiffDetail {
+    /// Paths, kinds and sizes.
+    Names,
+    /// Also the changed lines.
+    #[default]
+    Hunks,
+    /// Also both texts.
+    Contents,
+}
+
+/// A page of the files that differ between two commits.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Diff {
+    /// Commit that `rev` names.
+    pub commit: String,
+    /// Commit that it is compared with; null for a commit without parents.
+    pub base: Option<String>,
+    /// The files, sorted by path.
+    pub files: Vec<ChangedFile>,
+    /// Number of files on all pages.
+    pub file_count: usize,
+    /// `offset` of the next page; null on the last one.
+    pub next_offset: Option<usize>,
+    /// Whether files are missing, because they are too many or a folder is damaged.
+    pub files_cut: bool,
+    /// Whether renamed files may be listed as deleted and added, because they are too many or too large.
+    pub renames_cut: bool,
+}
+
+impl Diff {
+    pub fn new(diff: manager::Diff, offset: usize, detail: DiffDetail) -> Self {
+        let end = offset + diff.files.len();
+        Self {
+            commit: diff.commit,
+            base: diff.base,
+            files: diff.files.into_iter().map(|file| ChangedFile::new(file, detail)).collect(),
+            file_count: diff.file_count,
+            next_offset: (end < diff.file_count).then_some(end),
+            files_cut: diff.lacks_files,
+            renames_cut: diff.lacks_renames,
+        }
+    }
+}
+
+/// A file that differs between two commits.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ChangedFile {
+    /// `added`, `deleted`, `modified` or `renamed`.
+    pub status: String,
+    /// The file in the base; null if it was added.
+    pub old: Option<TreeEntry>,
+    /// The file in the revision; null if it was deleted.
+    pub new: Option<TreeEntry>,
+    /// Unchanged share of a renamed file, in percent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub similarity: Option<u8>,
+    /// The changed lines; missing with `detail=names`, and if they are omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hunks: Option<Vec<Hunk>>,
+    /// Why the lines are omitted: `binary`, `tooLarge` or `unreadable`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub omitted: Option<String>,
+    /// The text in the base, with `detail=contents`, if there are hunks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub old_content: Option<String>,
+    /// The text in the revision, with `detail=contents`, if there are hunks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub new_content: Option<String>,
+}
+
+impl ChangedFile {
+    fn new(changed: manager::ChangedFile, detail: DiffDetail) -> Self {
+        let status = match (&changed.old, &changed.new, changed.similarity) {
+            (None, _, _) => "added",
+            (_, None, _) => "deleted",
+            (_, _, None) => "modified",
+            (_, _, Some(_)) => "renamed",
+        };
+        let mut file = Self {
+            status: status.to_owned(),
+            old: changed.old.map(TreeEntry::from),
+            new: changed.new.map(TreeEntry::from),
+            similarity: changed.similarity,
+            ..Self::default()
+        };
+        match changed.patch {
+            Some(Patch::Text { old, new, hunks }) => {
+                if detail == DiffDetail::Contents && !hunks.is_empty() {
+                    (file.old_content, file.new_content) = (Some(old), Some(new));
+                }
+                file.hunks = Some(hunks.into_iter().map(Hunk::from).collect());
+            }
+            Some(Patch::Binary) => file.omitted = Some("binary".to_owned()),
+            Some(Patch::TooLarge) => file.omitted = Some("tooLarge".to_owned()),
+            Some(Patch::Unreadable) => file.omitted = Some("unreadable".to_owned()),
+            None => {}
+        }
+        file
+    }
+}
+
+/// Changed lines with three lines around them, as in the unified format of `git diff`.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Hunk {
+    /// Number of the first line in the base, from 1; 0 if the file is empty or missing there.
+    pub old_start: u32,
+    /// Number of lines in the base.
+    pub old_lines: u32,
+    /// Number of the first line in the revision, like `oldStart`.
+    pub new_start: u32,
+    /// Number of lines in the revision.
+    pub new_lines: u32,
+    /// The nearest line above that begins with a letter, which often names the function.
+    pub heading: String,
+    /// Lines after a space, `-` or `+`; a note after a backslash follows a line without a line feed.
+    pub lines: Vec<String>,
+}
+
+impl From<PatchHunk> for Hunk {
+    fn from(hunk: PatchHunk) -> Self {
+        let start = |lines: &Range<u32>| lines.start + u32::from(!lines.is_empty());
+        Self {
+            old_start: start(&hunk.old),
+            old_lines: hunk.old.end - hunk.old.start,
+            new_start: start(&hunk.new),
+            new_lines: hunk.new.end - hunk.new.start,
+            heading: hunk.heading,
+            lines: hunk.lines,
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Runs the searches that count results for the facets.
+
+use std::time::Duration;
+
+use aeterna_index::TicketKind;
+use aeterna_index::query::About;
+use aeterna_index::search::{about, of_each_kind};
+
+use super::facets::{Facets, List};
+use super::frame::render_part;
+use super::query::Narrowed;
+use super::searches::within_limits;
+use super::visitor::Visitor;
+use crate::api::search::{Count, SearchAnswer, SearchParameters};
+use crate::http::answer::Collected;
+use crate::http::problem::Problem;
+use crate::http::search::{request_of, search};
+
+/// Time limit for a count. After it, the count is a lower bound.
+const DEADLINE: Duration = Duration::from_secs(2);
+
+/// Renders the facets. After a failure they are left out, as the page works without them.
+pub async fn facets(visitor: &Visitor, query: &str) -> String {
+    let rendered = async {
+        let answer = counted(visitor, query).await?;
+        let narrowed = Narrowed::new(query);
+        let mut lists = List::all(&narrowed, about(query), &answer);
+        for list in &mut lists {
+            let Some(wider) = list.wider_query() else { continue };
+            // Without these counts, the list has only the values that are chosen.
+            if let Ok(wider) = counted(visitor, &wider).await {
+                list.widen(&wider);
+            }
+        }
+        let (states, others) = (states(visitor, query).await, others(visitor, query).await);
+        render_part(&Facets::new(query, &answer, lists, states, others))
+    };
+    rendered.await.unwrap_or_else(|problem| {
+        tracing::debug!(detail = problem.detail(), "results are shown without counts");
+        String::new()
+    })
+}
+
+/// Counts all results of a query.
+async fn counted(visitor: &Visitor, query: &str) -> Result<SearchAnswer, Problem> {
+    let parameters = SearchParameters {
+        q: query.to_owned(),
+        page_size: Some(1),
+        chunks: Some(false),
+        facets: Some(true),
+        ..SearchParameters::default()
+    };
+    let mut request = request_of(&visitor.state, &visitor.caller, parameters)?;
+    request.limits.documents = 1;
+    request.limits.deadline = request.limits.deadline.min(DEADLINE);
+    within_limits(visitor, request, |state, caller, request| {
+        let response = search(state, caller, request, &Collected::default())?;
+        Ok(SearchAnswer::new(response, u64::from(state.manager.index().count())))
+    })
+    .await
+}
+
+/// Counts matches in other kinds of documents for a code search, and in each kind for `type:any`.
+pub async fn others(visitor: &Visitor, query: &str) -> Vec<(About, String, Count)> {
+    if about(query) == About::Any {
+        return of_any(visitor, query).await;
+    }
+    let mut found = Vec::new();
+    let any = About::Tickets(TicketKind::Issue);
+    let has_any = !visitor.state.access.visible(&visitor.caller, any).is_empty();
+    if !has_any || about(query) != About::Code {
+        return found;
+    }
+    for kind in TicketKind::ALL {
+        let query = format!("type:{} {query}", kind.as_str());
+        // The query may be invalid for this kind of document.
+        let Ok(answer) = counted(visitor, &query).await else { continue };
+        if answer.stats.document_count.value > 0 {
+            found.push((About::Tickets(kind), query, answer.stats.document_count));
+        }
+    }
+    found
+}
+
+async fn of_any(visitor: &Visitor, query: &str) -> Vec<(About, String, Count)> {
+    let (Ok(each), mut found) = (of_each_kind(query), Vec::new()) else { return Vec::new() };
+    for (kind, query) in each.queries {
+        let Ok(answer) = counted(visitor, &query).await else { continue };
+        if answer.stats.document_count.value > 0 {
+            found.push((kind, query, answer.stats.document_count));
+        }
+    }
+    found
+}
+
+/// Counts the issues or pull requests that match, by state. `open` includes drafts, `closed` includes merged ones.
+async fn states(visitor: &Visitor, query: &str) -> Vec<(&'static str, Count)> {
+    let states: &[&str] = match about(query) {
+        About::Tickets(TicketKind::Issue) => &["open", "closed"],
+        About::Tickets(TicketKind::PullRequest) => &["open", "draft", "closed", "merged"],
+        About::Tickets(_) | About::Code | About::Any => &[],
+    };
+    let (narrowed, mut found) = (Narrowed::new(query), Vec::new());
+    for state in states {
+        let Ok(answer) = counted(visitor, &narrowed.with(&format!("state:{state}"))).await else {
+            continue;
+        };
+        if answer.stats.document_count.value > 0 {
+            found.push((*state, answer.stats.document_count));
+        }
+    }
+    found
+}

@@ -1,0 +1,90 @@
+//! Cuts the signature of a definition, and the line of a use, out of a search result.
+
+use super::code::{Code, Mark};
+use super::frame::Html;
+use super::highlight::{Style, snippet_colours};
+
+/// Lines above and below a definition in which its comment and its parameters are looked for.
+pub const CONTEXT: u64 = 8;
+/// Maximum number of bytes shown of a line.
+const MAX_LINE: usize = 160;
+/// Maximum number of bytes shown before the name in a use.
+const MAX_BEFORE: usize = 32;
+/// The starts of comments and annotations above a definition.
+const PREAMBLES: &[&str] = &["//", "/*", "* ", "*/", "# ", "#[", "-- ", ";;", "@"];
+
+/// Renders the definition in line `at` (0-based) of a text: its comment, and its lines up to the end
+/// of the parameters.
+pub fn of(text: &str, at: usize, language: &str) -> Html {
+    let lines: Vec<&str> = text.lines().collect();
+    let (above, below) = lines.split_at(at.min(lines.len()));
+    let indent = below.first().map_or("", |line| &line[..line.len() - line.trim_start().len()]);
+    let shown = |line: &&str| {
+        let line = line.strip_prefix(indent).unwrap_or(line).trim_end();
+        let end = line.floor_char_boundary(MAX_LINE);
+        format!("{}{}\n", &line[..end], if end < line.len() { "…" } else { "" })
+    };
+    let is_preamble = |line: &&&str| {
+        let line = line.trim();
+        line == "*" || PREAMBLES.iter().any(|start| line.starts_with(start))
+    };
+    let count = above.iter().rev().take(CONTEXT as usize).take_while(is_preamble).count();
+    let comment: String = above[above.len() - count..].iter().map(shown).collect();
+    let (mut code, mut open) = (String::new(), 0);
+    for line in below.iter().take(CONTEXT as usize + 1) {
+        code.push_str(&shown(line));
+        open = (open + line.matches('(').count()).saturating_sub(line.matches(')').count());
+        if open == 0 {
+            break;
+        }
+    }
+    let code = code.trim_end().trim_end_matches('{').trim_end().as_bytes();
+    let (mut html, comment) = (Html::default(), comment.as_bytes());
+    let styles = vec![(0..comment.len(), Style::Comment)];
+    Code { text: comment, styles: &styles, marks: &[] }.write(0..comment.len(), &mut html);
+    Code { text: code, styles: &snippet_colours(language, code), marks: &[] }
+        .write(0..code.len(), &mut html);
+    html
+}
+
+/// Renders the part of a line around the first use of a name, with its uses marked.
+pub fn line(line: &str, name: &str, language: &str) -> Html {
+    let line = line.trim();
+    let is_word = |character: char| character.is_alphanumeric() || character == '_';
+    let uses = line.match_indices(name).map(|(at, _)| at..at + name.len());
+    let uses = uses
+        .filter(|at| !line[..at.start].ends_with(is_word) && !line[at.end..].starts_with(is_word));
+    let marks: Vec<Mark> = uses.map(|range| Mark { range, is_definition: false }).collect();
+    let first = marks.first().map_or(0, |mark| mark.range.start);
+    let start = line.floor_char_boundary(first.saturating_sub(MAX_BEFORE));
+    let end = line.floor_char_boundary(start + MAX_LINE);
+    let mut html = Html(if start > 0 { "…" } else { "" }.to_owned());
+    let text = line.as_bytes();
+    Code { text, styles: &snippet_colours(language, text), marks: &marks }
+        .write(start..end, &mut html);
+    html.0.push_str(if end < line.len() { "…" } else { "" });
+    html
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_signature_has_its_comment_and_all_parameters() {
+        let text = "  }\n  // Adds <b>.\n  fn add(\n    a: u8,\n  ) -> u8 {\n    a\n";
+        let expected = "<span class=\"c\">// Adds &lt;b&gt;.\n</span>fn add(\n  a: u8,\n) -&gt; u8";
+        assert_eq!(of(text, 2, "").0, expected);
+        assert_eq!(of("a", 7, "").0, "");
+    }
+
+    #[test]
+    fn a_use_is_a_whole_word() {
+        assert_eq!(line("  added(add) ", "add", "").0, "added(<mark>add</mark>)");
+        let long = line(&format!("{} add {}", "é".repeat(99), "é".repeat(99)), "add", "").0;
+        assert!(
+            long.starts_with("…é") && long.ends_with("é…") && long.contains("<mark>"),
+            "{long}"
+        );
+    }
+}

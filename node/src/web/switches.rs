@@ -1,0 +1,36 @@
+//! Links above the results that add a frequent qualifier to the query, or remove it.
+
+use aeterna_index::query::About;
+use aeterna_index::search::{Intent, about, intent};
+
+use super::links;
+use super::query::{Narrowed, without};
+
+pub struct Switch {
+    pub name: &'static str,
+    pub link: String,
+    pub is_on: bool,
+}
+
+pub fn switches(query: &str) -> Vec<Switch> {
+    if about(query) != About::Code || intent(query) == Intent::Question {
+        return Vec::new();
+    }
+    let (narrowed, lower) = (Narrowed::new(query), query.to_ascii_lowercase());
+    let all = [
+        ("Match case", "case:yes", narrowed.with("case:yes")),
+        // The text is left as it is: in quotes, it would be no regular expression.
+        ("Regex", "patterntype:regexp", format!("{} patterntype:regexp", query.trim())),
+        ("No tests", "-path:test", narrowed.with("-path:test")),
+    ];
+    let switch = |(name, setting, with): (&'static str, &str, String)| {
+        let off = without(query, setting);
+        let has_other_value = ["case:", "patterntype:"]
+            .iter()
+            .any(|qualifier| setting.starts_with(qualifier) && lower.contains(qualifier));
+        let is_on = off.is_some();
+        let link = links::search(&off.unwrap_or(with));
+        (is_on || !has_other_value).then_some(Switch { name, link, is_on })
+    };
+    all.into_iter().filter_map(switch).collect()
+}

@@ -1,0 +1,114 @@
+//! Decides whether a commit is in the history of some tips.
+//!
+//! The walk goes from the newest commits to the oldest, only as far as a question needs, and
+//! continues there for the next question.
+
+use std::collections::{BinaryHeap, HashSet};
+use std::time::Instant;
+
+use gix::hash::ObjectId;
+
+use super::GitError;
+use super::commit::node;
+use super::tree::Trees;
+
+/// Commits beyond this number count as not in the history.
+pub(crate) const MAX_ANCESTORS: usize = 3_500_000;
+/// Maximum number of new commits that are read in search of the former tips.
+const MAX_NEW_COMMITS: usize = 20_000;
+/// Number of commits that are read between two looks at the clock.
+pub(super) const COMMITS_PER_CHECK: usize = 1_024;
+
+/// The first 160 bits of an id, which take less memory than an id of any length.
+type Key = [u8; 20];
+
+#[derive(Default)]
+pub(crate) struct Ancestry {
+    tips: Vec<ObjectId>,
+    /// Each of these commits is queued or missing, or its parents are here too.
+    seen: HashSet<Key>,
+    /// Unread commits, with the time of a child.
+    queue: BinaryHeap<(i64, ObjectId)>,
+    /// Commits that the mirror lacked, and may get later.
+    missing: Vec<ObjectId>,
+}
+
+impl Ancestry {
+    pub(crate) fn commits(&self) -> usize {
+        self.seen.len()
+    }
+
+    /// Replaces the tips. The walk so far is kept if the former tips are ancestors of the new ones.
+    pub(crate) fn set_tips(
+        &mut self,
+        trees: &mut Trees<'_, '_>,
+        tips: &[ObjectId],
+    ) -> Result<(), GitError> {
+        if self.tips == tips {
+            return Ok(());
+        }
+        let mut former = std::mem::take(self);
+        self.tips = tips.to_vec();
+        self.seen.extend(tips.iter().map(key));
+        self.queue.extend(tips.iter().map(|tip| (i64::MAX, *tip)));
+        let mut steps = 0..tips.len() + MAX_NEW_COMMITS;
+        for tip in &former.tips {
+            while !self.seen.contains(&key(tip)) {
+                if steps.next().is_none() || !self.step(trees)? {
+                    return Ok(());
+                }
+            }
+        }
+        self.queue.retain(|(_, id)| !former.seen.contains(&key(id)));
+        self.missing.retain(|id| !former.seen.contains(&key(id)));
+        self.queue.append(&mut former.queue);
+        self.missing.append(&mut former.missing);
+        former.seen.extend(self.seen.drain());
+        self.seen = former.seen;
+        Ok(())
+    }
+
+    /// Returns `None` if the time ends before the answer is known.
+    pub(crate) fn contains(
+        &mut self,
+        trees: &mut Trees<'_, '_>,
+        commit: &ObjectId,
+        until: Instant,
+    ) -> Result<Option<bool>, GitError> {
+        self.queue.extend(self.missing.drain(..).map(|id| (i64::MIN, id)));
+        loop {
+            for _ in 0..COMMITS_PER_CHECK {
+                if self.seen.contains(&key(commit)) {
+                    return Ok(Some(true));
+                }
+                if !self.step(trees)? {
+                    return Ok(Some(false));
+                }
+            }
+            if Instant::now() >= until {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Reads one commit. Returns `false` at the end of the walk.
+    fn step(&mut self, trees: &mut Trees<'_, '_>) -> Result<bool, GitError> {
+        let next = self.queue.peek().filter(|_| self.seen.len() < MAX_ANCESTORS);
+        let Some(&(_, id)) = next else { return Ok(false) };
+        // After an error, the commit must still be queued.
+        let read = node(trees, id)?;
+        self.queue.pop();
+        match read {
+            Some(commit) => {
+                let new = commit.parents.iter().filter(|parent| self.seen.insert(key(parent)));
+                self.queue.extend(new.map(|parent| (commit.seconds, *parent)));
+            }
+            None => self.missing.push(id),
+        }
+        Ok(true)
+    }
+}
+
+fn key(id: &ObjectId) -> Key {
+    id.as_bytes().first_chunk().copied().unwrap_or_default()
+}

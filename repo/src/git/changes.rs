@@ -1,0 +1,87 @@
+//! Lists the files that differ between two trees.
+
+use gix::hash::ObjectId;
+use gix::objs::tree::EntryKind;
+
+use super::GitError;
+use super::tree::{Entries, Entry, Trees, join, merged};
+
+const MAX_CHANGED_FILES: usize = 200_000;
+/// Limits for hostile trees, whose folders can repeat without end.
+const MAX_COMPARED_ENTRIES: usize = 10_000_000;
+const MAX_PATH_BYTES: usize = 64 << 20;
+
+/// A file, link or submodule in one of two trees.
+#[derive(Clone, Debug)]
+pub(crate) struct Side {
+    pub(crate) path: Vec<u8>,
+    pub(crate) kind: EntryKind,
+    pub(crate) id: ObjectId,
+}
+
+#[derive(Debug)]
+pub(crate) struct Change {
+    pub(crate) old: Option<Side>,
+    pub(crate) new: Option<Side>,
+    /// Unchanged share of a renamed file, in percent.
+    pub(crate) similarity: Option<u8>,
+}
+
+impl Change {
+    pub(super) fn path(&self) -> &[u8] {
+        self.new.as_ref().or(self.old.as_ref()).map_or(&[], |side| &side.path)
+    }
+}
+
+/// Returns the changes sorted by path, and whether they are all: a limit may be reached, or a
+/// folder be damaged. Without `old`, every file is new.
+pub(crate) fn changed_files(
+    trees: &mut Trees<'_, '_>,
+    old: Option<ObjectId>,
+    new: ObjectId,
+) -> Result<(Vec<Change>, bool), GitError> {
+    let (mut changes, mut is_complete) = (Vec::new(), true);
+    let (mut compared, mut path_bytes) = (0, 0);
+    let mut folders = vec![(Vec::new(), old, Some(new))];
+    'folders: while let Some((folder, old, new)) = folders.pop() {
+        let (Some(old), Some(new)) = (entries(trees, old)?, entries(trees, new)?) else {
+            is_complete = false;
+            continue;
+        };
+        compared += old.len() + new.len();
+        for (name, before, after) in merged(&old, &new).filter(|(_, old, new)| old != new) {
+            let path = join(&folder, name);
+            path_bytes += path.len();
+            if changes.len() + folders.len() >= MAX_CHANGED_FILES
+                || compared > MAX_COMPARED_ENTRIES
+                || path_bytes > MAX_PATH_BYTES
+            {
+                is_complete = false;
+                break 'folders;
+            }
+            let (old, new) = (file(&path, before), file(&path, after));
+            if old.is_some() || new.is_some() {
+                changes.push(Change { old, new, similarity: None });
+            }
+            let (old, new) = (tree(before), tree(after));
+            if old.is_some() || new.is_some() {
+                folders.push((path, old, new));
+            }
+        }
+    }
+    changes.sort_by(|a, b| a.path().cmp(b.path()));
+    Ok((changes, is_complete))
+}
+
+fn entries(trees: &mut Trees<'_, '_>, id: Option<ObjectId>) -> Result<Option<Entries>, GitError> {
+    id.map_or(Ok(Some(Entries::new())), |id| trees.entries(&id))
+}
+
+fn file(path: &[u8], entry: Option<&Entry>) -> Option<Side> {
+    let entry = entry.filter(|entry| entry.kind != EntryKind::Tree)?;
+    Some(Side { path: path.to_vec(), kind: entry.kind, id: entry.id })
+}
+
+fn tree(entry: Option<&Entry>) -> Option<ObjectId> {
+    entry.filter(|entry| entry.kind == EntryKind::Tree).map(|entry| entry.id)
+}

@@ -1,0 +1,217 @@
+//! Finds the commit that a revision names, among those that may be read.
+//!
+//! These are the indexed branches and tags with their ancestors. A mirror has more: the copy of a
+//! local repository includes its other branches, its stashes and the objects of its alternates.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_index::RepositoryId;
+use gix::bstr::BString;
+use gix::hash::{ObjectId, Prefix};
+use gix::objs::Kind;
+use parking_lot::Mutex;
+
+use super::validation::shortened;
+use crate::ManagerError;
+use crate::git::{Ancestry, GitError, MAX_ANCESTORS, Mirror, ObjectDb, Trees, node};
+use crate::repository::{Repository, Revision};
+
+const MIN_ABBREVIATION: usize = 7;
+const MAX_NAMES_IN_ERROR: usize = 10;
+/// Maximum number of steps to a parent in one revision.
+const MAX_STEPS: usize = 100_000;
+/// Time after which a request stops reading the history. The next one continues there.
+const ANCESTRY_DEADLINE: Duration = Duration::from_secs(10);
+const COMMIT_CACHE_BYTES: usize = 8 << 20;
+const MAX_CACHED_ANCESTRIES: usize = 256;
+
+/// The ancestries of repositories, the most recently used first.
+#[derive(Default)]
+pub(crate) struct Ancestries(Mutex<VecDeque<(RepositoryId, Arc<Mutex<Ancestry>>)>>);
+
+impl Ancestries {
+    fn of(&self, id: RepositoryId) -> Arc<Mutex<Ancestry>> {
+        let mut all = self.0.lock();
+        let known = all.iter().position(|(other, _)| *other == id).and_then(|at| all.remove(at));
+        let ancestry = known.map(|(_, ancestry)| ancestry).unwrap_or_default();
+        let mut commits = 0;
+        all.truncate(MAX_CACHED_ANCESTRIES - 1);
+        all.retain(|(_, other)| {
+            commits += other.try_lock().map_or(0, |other| other.commits());
+            commits <= MAX_ANCESTORS
+        });
+        all.push_front((id, Arc::clone(&ancestry)));
+        ancestry
+    }
+}
+
+pub(super) struct Resolved {
+    /// The indexed branch or tag, or else the revision as it was given.
+    pub(super) name: String,
+    pub(super) commit: ObjectId,
+}
+
+pub(super) struct Revisions<'r> {
+    pub(super) repository: &'r Repository,
+    pub(super) mirror: &'r Mirror,
+    pub(super) objects: &'r ObjectDb,
+    pub(super) ancestries: &'r Ancestries,
+    pub(super) is_cluster: bool,
+}
+
+impl Revisions<'_> {
+    /// Finds a branch, tag or commit id, followed by any number of `~N` and `^N`. `None` means the
+    /// default branch.
+    pub(super) fn resolve(&self, wanted: Option<&str>) -> Result<Resolved, ManagerError> {
+        let wanted = wanted.filter(|wanted| !wanted.is_empty()).unwrap_or("HEAD");
+        // Names of branches and tags cannot contain these characters.
+        let (name, steps) = wanted.split_at(wanted.find(['~', '^']).unwrap_or(wanted.len()));
+        let start = match indexed(self.repository, name) {
+            Some(revision) => {
+                let commit = commit_of(revision)?;
+                self.check_restored(&[commit])?;
+                if steps.is_empty() {
+                    return Ok(Resolved { name: revision.name.clone(), commit });
+                }
+                Some(commit)
+            }
+            None => self.in_history(name)?,
+        };
+        let commit = match start {
+            Some(start) => self.with_trees(|trees| Ok(ancestor(trees, start, steps)?))?,
+            None => None,
+        };
+        let commit = commit.ok_or_else(|| unknown(self.repository, wanted))?;
+        Ok(Resolved { name: shortened(wanted), commit })
+    }
+
+    /// Returns those of the commits that may be read.
+    pub(super) fn readable(&self, commits: Vec<ObjectId>) -> Result<Vec<ObjectId>, ManagerError> {
+        let tips = self.repository.revisions.iter().map(commit_of);
+        let tips: Vec<ObjectId> = tips.collect::<Result<_, _>>()?;
+        let pending = || ManagerError::HistoryPending { name: self.repository.name.clone() };
+        let until = Instant::now() + ANCESTRY_DEADLINE;
+        let mut readable = Vec::new();
+        if !commits.is_empty() {
+            let ancestry = self.ancestries.of(self.repository.id);
+            let mut ancestry = ancestry.try_lock_until(until).ok_or_else(pending)?;
+            self.with_trees(|trees| {
+                ancestry.set_tips(trees, &tips)?;
+                for commit in &commits {
+                    if ancestry.contains(trees, commit, until)?.ok_or_else(pending)? {
+                        readable.push(*commit);
+                    }
+                }
+                Ok(())
+            })?;
+        }
+        if readable.len() < commits.len().max(1) {
+            self.check_restored(&tips)?;
+        }
+        Ok(readable)
+    }
+
+    /// A mirror from cold storage may be older than the index until its next fetch.
+    fn check_restored(&self, indexed: &[ObjectId]) -> Result<(), ManagerError> {
+        if self.is_cluster && !indexed.iter().all(|commit| self.objects.has(commit)) {
+            return Err(ManagerError::MirrorPending { name: self.repository.name.clone() });
+        }
+        Ok(())
+    }
+
+    /// Finds a tag that is not indexed, or a commit by its id.
+    fn in_history(&self, name: &str) -> Result<Option<ObjectId>, ManagerError> {
+        let tag =
+            BString::from(format!("refs/tags/{}", name.strip_prefix("tags/").unwrap_or(name)));
+        let prefix = Prefix::from_hex(name).ok().filter(|_| name.len() >= MIN_ABBREVIATION);
+        let is_whole = prefix.is_some() && name.len() == self.objects.hash().len_in_hex();
+        if !is_whole
+            && let Some(target) = self.mirror.refs()?.refs.get(&tag)
+            && self.objects.has(target)
+            && let Ok(Some(commit)) = self.with_trees(|trees| Ok(trees.peel(*target)?))
+            && !self.readable(vec![commit])?.is_empty()
+        {
+            return Ok(Some(commit));
+        }
+        let mut commits = prefix.map_or(Ok(Vec::new()), |one| self.objects.with_prefix(one))?;
+        let mut reader = self.objects.reader();
+        commits.retain(|id| matches!(reader.header(id), Ok((Kind::Commit, _))));
+        match self.readable(commits)?.as_slice() {
+            [] => Ok(None),
+            [commit] => Ok(Some(*commit)),
+            _ => Err(ManagerError::AmbiguousRevision { revision: name.to_owned() }),
+        }
+    }
+
+    fn with_trees<T>(
+        &self,
+        read: impl FnOnce(&mut Trees<'_, '_>) -> Result<T, ManagerError>,
+    ) -> Result<T, ManagerError> {
+        let mut reader = self.objects.reader_with_cache(COMMIT_CACHE_BYTES);
+        read(&mut Trees::new(&mut reader, usize::MAX, &|| false))
+    }
+}
+
+/// Finds an indexed revision by its name or commit id.
+fn indexed<'r>(repository: &'r Repository, name: &str) -> Option<&'r Revision> {
+    let revisions = &repository.revisions;
+    let named = |name: &str| revisions.iter().find(|revision| revision.name == name);
+    if name == "HEAD" {
+        return repository.default_branch.as_deref().map_or(revisions.first(), named);
+    }
+    named(name).or_else(|| {
+        let lower = Some(name.to_ascii_lowercase()).filter(|_| name.len() >= MIN_ABBREVIATION)?;
+        revisions.iter().find(|revision| revision.commit.starts_with(&lower))
+    })
+}
+
+fn commit_of(revision: &Revision) -> Result<ObjectId, GitError> {
+    ObjectId::from_hex(revision.commit.as_bytes()).map_err(|error| GitError::Object {
+        id: revision.commit.clone(),
+        detail: error.to_string(),
+    })
+}
+
+/// Follows steps such as `~3^2`. Returns `None` if they are not valid or lead to no commit.
+fn ancestor(
+    trees: &mut Trees<'_, '_>,
+    mut commit: ObjectId,
+    mut steps: &str,
+) -> Result<Option<ObjectId>, GitError> {
+    let mut left = MAX_STEPS;
+    while let Some((sign, rest)) = steps.split_at_checked(1) {
+        let digits;
+        (digits, steps) = rest.split_at(rest.find(['~', '^']).unwrap_or(rest.len()));
+        let number = if digits.is_empty() { Ok(1) } else { digits.parse::<usize>() };
+        let (count, parent) = match (sign, number) {
+            (_, Ok(0)) => continue,
+            ("~", Ok(number)) if number <= left => (number, 0),
+            ("^", Ok(number)) if left > 0 => (1, number - 1),
+            _ => return Ok(None),
+        };
+        left -= count;
+        for _ in 0..count {
+            match node(trees, commit)?.and_then(|node| node.parents.get(parent).copied()) {
+                Some(parent) => commit = parent,
+                None => return Ok(None),
+            }
+        }
+    }
+    Ok(node(trees, commit)?.map(|_| commit))
+}
+
+pub(super) fn unknown(repository: &Repository, wanted: &str) -> ManagerError {
+    let revisions = &repository.revisions;
+    let mut names: Vec<&str> =
+        revisions.iter().take(MAX_NAMES_IN_ERROR).map(|revision| revision.name.as_str()).collect();
+    if revisions.len() > MAX_NAMES_IN_ERROR {
+        names.push("…");
+    }
+    ManagerError::RevisionNotIndexed {
+        repository: repository.name.clone(),
+        revision: shortened(wanted),
+        indexed: if names.is_empty() { "none".to_owned() } else { names.join(", ") },
+    }
+}

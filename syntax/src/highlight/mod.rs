@@ -1,0 +1,32 @@
+//! Syntax highlighting: by a grammar where there is one, and otherwise by lexical rules.
+//!
+//! The rules are our own. A grammar for each format would be more C code for every first build, and the TextMate
+//! grammars of `syntect` need a backtracking regular expression engine, whose time has no bound. Both also need a file
+//! from its beginning, which a search result does not have.
+
+mod lexer;
+mod style;
+mod tree;
+
+use std::sync::atomic::AtomicUsize;
+
+pub use style::{Style, Styles};
+
+use lexer::Extent;
+
+/// Returns the colours of a whole file. `language` is linguist's name. When `stop` becomes non-zero, parsing ends and
+/// the lexer takes over. The result is empty if the language has no rules or the text is too large.
+pub fn colours(language: &str, text: &[u8], stop: &AtomicUsize) -> Styles {
+    tree::colours(language, text, stop)
+        .unwrap_or_else(|| lexer::colours(language, text, Extent::File))
+}
+
+/// Returns the colours of some lines of a file, in time proportional to their length.
+pub fn snippet_colours(language: &str, text: &[u8]) -> Styles {
+    lexer::colours(language, text, Extent::Snippet)
+}
+
+/// Returns linguist's names of the languages that have colours.
+pub fn languages() -> impl Iterator<Item = &'static str> {
+    lexer::languages()
+}

@@ -1,0 +1,84 @@
+// A journey from blame to commits and comparisons: `node commits.mjs CHROMIUM NODE_MODULES URL`.
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { join, resolve } from 'node:path';
+
+const [executablePath, modules, url] = process.argv.slice(2);
+const require = createRequire(join(resolve(modules), 'index.js'));
+const { chromium } = require('playwright-core');
+const axe = await readFile(require.resolve('axe-core/axe.min.js'), 'utf8');
+const TIMEOUT = 120_000;
+const PHONE = { width: 390, height: 800 };
+const DESKTOP = { width: 1280, height: 800 };
+const repository = `${url}/r/owner/shop`;
+
+/** Checks the page that is open: dark on a phone, and light on a desktop. */
+async function assertNoBarriers(page) {
+  await page.waitForLoadState();
+  await page.evaluate(axe);
+  for (const [colorScheme, size] of [['dark', PHONE], ['light', DESKTOP]]) {
+    await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
+    await page.setViewportSize(size);
+    const { violations } = await page.evaluate(() => globalThis.axe.run());
+    assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`), [], `${page.url()} (${colorScheme})`);
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${page.url()} is too wide`);
+  }
+}
+
+async function journey(page) {
+  // Each step back shows the line as it was before, also under the file's former name.
+  const before = (summary) => page.locator(`a[title="Before this change"]:has(+ a[title$="${summary}"])`).first();
+  await page.goto(`${repository}/-/blame/src/basket.rs`);
+  await before('Allow high prices').click();
+  await page.waitForURL(/blame\/src\/basket\.rs\?rev=[0-9a-f]{40}#L4$/);
+  assert.match(await page.innerText('main'), /cart_3\(price: u32\)/);
+  await before('Add prices').click();
+  await page.waitForURL(/blame\/cart\.rs\?rev=[0-9a-f]{40}#L4$/);
+  await page.click('a[title$="Open the shop"]');
+  await page.waitForSelector('h1:text-is("Open the shop")');
+
+  await page.goto(`${repository}/-/history/src/basket.rs`);
+  assert.deepEqual(await page.locator('.commits small').allTextContents(), ['renamed from src/cart.rs', 'renamed from cart.rs']);
+  await page.click('.commits a:text-is("Add prices")');
+  await page.waitForSelector('.commit pre:has-text("Carts need <b>them</b>.")');
+  await assertNoBarriers(page);
+  assert.deepEqual(await page.locator('#f0 del').allTextContents(), ['fn cart_3() {}', 'fn cart_10() {}', 'fn cart_30() {}']);
+  assert.deepEqual(await page.locator('#f0 ins mark').allTextContents(), ['price: u32', 'tax: u32']);
+  assert.equal(await page.locator('#f0 ins .k').first().textContent(), 'fn');
+
+  await page.click('a:text-is("Changes since")');
+  await page.waitForSelector('h2:text-is("6 commits")');
+  await page.fill('#base', 'v2');
+  await page.keyboard.press('Enter');
+  await page.waitForSelector('#base-error:has-text("v2")');
+  assert.equal(await page.inputValue('#base'), 'v2');
+  await page.fill('#base', 'main~5');
+  await page.keyboard.press('Enter');
+  await page.waitForSelector('h3:has-text("cart.rs → src/basket.rs")');
+  await assertNoBarriers(page);
+  await page.click('.change:has(h3:has-text("till.rs")) .hunk a');
+  await page.waitForURL(/file\/till\.rs\?rev=[0-9a-f]{40}#L17$/);
+}
+
+const browser = await chromium.launch({
+  executablePath,
+  args: [
+    '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking',
+    '--disable-component-update', '--disable-sync',
+  ],
+});
+try {
+  const page = await browser.newPage({ viewport: DESKTOP });
+  page.setDefaultTimeout(TIMEOUT);
+  const errors = [];
+  page.on('pageerror', (error) => errors.push(String(error)));
+  // Such as what the content security policy refuses.
+  page.on('console', (message) => {
+    if (message.type() === 'error' && !message.text().startsWith('Failed to load resource')) errors.push(message.text());
+  });
+  await journey(page);
+  assert.deepEqual(errors, []);
+} finally {
+  await browser.close();
+}

@@ -1,0 +1,173 @@
+// Reads a file in a real browser: `node reader.mjs CHROMIUM NODE_MODULES URL`. `tests/it/web/reader.rs` has the files.
+import assert from 'node:assert/strict';
+import { createRequire } from 'node:module';
+import { join, resolve } from 'node:path';
+import { readFile } from 'node:fs/promises';
+
+const [executablePath, modules, url] = process.argv.slice(2);
+const require = createRequire(join(resolve(modules), 'index.js'));
+const { chromium } = require('playwright-core');
+const axe = await readFile(require.resolve('axe-core/axe.min.js'), 'utf8');
+const TIMEOUT = 60_000;
+const PHONE = { width: 390, height: 800 };
+const DESKTOP = { width: 1280, height: 800 };
+const shop = `${url}/r/owner/shop/-`;
+
+async function assertNoBarriers(page, state) {
+  await page.evaluate(axe);
+  const { violations } = await page.evaluate(() => globalThis.axe.run());
+  assert.deepEqual(violations.map(({ id, nodes }) => `${state}: ${id}: ${nodes[0].html}`), []);
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${state} is too wide`);
+}
+
+const waitInView = (page, selector) => page.waitForFunction((wanted) => {
+  const target = document.querySelector(wanted);
+  const box = target?.getBoundingClientRect();
+  return box && target.contains(document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
+}, selector);
+
+async function press(page, ...keys) {
+  for (const key of keys) await page.keyboard.press(key);
+}
+
+async function withKeys(page) {
+  await page.goto(`${url}/search?q=far`);
+  await page.locator('.hit h3 a').first().press('Enter');
+  await page.waitForURL(/long\.rs.*#L150$/);
+  await page.waitForSelector('.matches:has-text("1 of 3")');
+  assert.equal(await page.inputValue('#q'), 'far');
+  await press(page, 'n', 'n');
+  await page.waitForURL(/#L450$/);
+  await waitInView(page, 'mark.on');
+  await waitInView(page, '[data-permalink]');
+  await press(page, 'p');
+  await page.waitForSelector('.matches:has-text("2 of 3")');
+
+  await press(page, 'l');
+  await page.keyboard.type('210-212\n');
+  await waitInView(page, '#L210');
+  assert.equal(await page.locator('.numbers a.on').count(), 3);
+  await press(page, 'y');
+  await page.waitForURL(/long\.rs\?rev=[0-9a-f]{40}#L210-L212$/);
+  await press(page, 'b');
+  await page.waitForURL(/\/blame\/src\/long\.rs.*#L210-L212$/);
+  await waitInView(page, '#L210');
+
+  await press(page, 'w');
+  await page.keyboard.type('one\n');
+  await page.waitForURL(/\/blame\/src\/long\.rs\?rev=release%2Fone/);
+  await press(page, '?');
+  await page.waitForSelector('#keys dd:has-text("permalink")');
+  await press(page, 'Escape', 't');
+  await page.keyboard.type('scrt');
+  await page.waitForSelector('#finder li:only-child:has-text("src/cart.rs")');
+  await assertNoBarriers(page, 'finder');
+  await press(page, 'Enter');
+  await page.waitForURL(`${shop}/file/src/cart.rs?rev=release%2Fone`);
+
+  await press(page, 'l', '4', 'Enter', 's', 'ArrowRight');
+  await page.waitForSelector('#card:has-text("Adds <b>tax</b>")');
+  await press(page, 'Enter');
+  await page.waitForSelector('#panel a:focus:has-text("src/price.rs:2")');
+  await assertNoBarriers(page, 'panel');
+  await press(page, 'Escape');
+  await page.waitForSelector('.code:focus');
+  await page.waitForSelector('#panel', { state: 'detached' });
+
+  await page.locator('#tree a:text-is("other")').press('ArrowRight');
+  await page.waitForSelector('#tree a:text-is("total.py")');
+  await press(page, 'ArrowDown', 'ArrowDown', 'Enter');
+  await page.waitForURL(`${shop}/file/other/total.py?rev=release%2Fone`);
+}
+
+async function withPointer(page) {
+  await page.goto(`${shop}/file/src/cart.rs`);
+  const total = page.locator('.text span:text-is("total")').last();
+  await total.click();
+  await page.click('#panel .uses a[href="#L4"]');
+  await page.waitForSelector('#L4.on');
+  await page.click('#L6', { modifiers: ['Shift'] });
+  await page.waitForURL(/#L4-L6$/);
+  await page.waitForSelector('#panel h2:has-text("5 lines in 3 files")');
+
+  await page.evaluate(() => {
+    HTMLAnchorElement.prototype.click = function click() { document.body.dataset.opened = this.href; };
+  });
+  await page.click('.opens');
+  await page.fill('#editor input', 'C:\\my code\\');
+  await assertNoBarriers(page, 'editor');
+  await page.click('#editor button');
+  await page.waitForSelector('body[data-opened="vscode://file/C:/my%20code/src/cart.rs:4"]');
+
+  await total.hover();
+  await page.waitForSelector('#card');
+  await assertNoBarriers(page, 'card');
+  await page.click('#card a');
+  await page.waitForURL(`${shop}/file/src/price.rs#L2`);
+
+  await page.goto(`${shop}/file/many/300.txt`);
+  await page.click('#tree a:text-is("180 more")');
+  await page.waitForSelector('#tree a:focus:text-is("330.txt")');
+  assert.equal(await page.textContent('#tree [aria-current]'), '300.txt');
+}
+
+async function onPhone(page) {
+  await page.setViewportSize(PHONE);
+  await page.emulateMedia({ colorScheme: 'dark' });
+  await page.goto(`${shop}/file/src/cart.rs?q=total#L4`);
+  await assertNoBarriers(page, 'phone');
+  await page.click('.text span:text-is("helper")');
+  await page.waitForSelector('#panel .definition');
+  await assertNoBarriers(page, 'panel on a phone');
+  await page.click('[aria-label="Tree of files"]');
+  await assertNoBarriers(page, 'tree on a phone');
+  await page.click('#tree a:text-is("long.rs")');
+  await page.waitForURL(`${shop}/file/src/long.rs`);
+  await page.goto(`${shop}/tree/other`);
+  await assertNoBarriers(page, 'folder on a phone');
+}
+
+async function withoutScript(page) {
+  await page.goto(`${shop}/file/src/long.rs?q=far`);
+  await page.click('.matches a');
+  await page.waitForSelector('#L150:target');
+  await page.click('#tree a:text-is("other")');
+  await page.waitForSelector('#tree a:text-is("total.py")');
+  await page.click('.branch');
+  await page.locator('#branches input[name=q]').fill('v1');
+  await press(page, 'Enter');
+  await page.click('.tool a:text-is("v1")');
+  await page.waitForURL(`${shop}/tree/other?rev=v1`);
+  await page.setViewportSize(PHONE);
+  await page.click('button:text-is("Go to file")');
+  await page.locator('#finder input[name=q]').fill('cart');
+  await press(page, 'Enter');
+  await page.click('.tool a:has-text("src/cart.rs")');
+  await page.waitForURL(`${shop}/file/src/cart.rs?rev=v1`);
+  await page.click('button:text-is("Definitions")');
+  await page.locator('#outline input[name=q]').fill('total');
+  await press(page, 'Enter');
+  await page.click('.definition a');
+  await page.waitForURL(`${shop}/file/src/price.rs?rev=v1#L2`);
+}
+
+const browser = await chromium.launch({
+  executablePath,
+  args: ['--no-sandbox', '--disable-gpu', '--disable-quic', '--disable-background-networking'],
+});
+try {
+  for (const journey of [withKeys, withPointer, onPhone, withoutScript]) {
+    const page = await browser.newPage({ viewport: DESKTOP, javaScriptEnabled: journey !== withoutScript });
+    page.setDefaultTimeout(TIMEOUT);
+    const errors = [];
+    page.on('pageerror', (error) => errors.push(String(error)));
+    page.on('console', (message) => {
+      if (message.type() === 'error' && !message.text().startsWith('Failed to load resource')) errors.push(message.text());
+    });
+    await journey(page);
+    assert.deepEqual(errors, []);
+    await page.close();
+  }
+} finally {
+  await browser.close();
+}

@@ -1,0 +1,208 @@
+//! Tests of reading a file: marks, the tree, the finder, branches and names.
+
+use std::process::Command;
+
+use super::{PAGES, assert_has, page};
+use crate::credentials::PLAIN;
+use crate::forges::{Forge, succeeded};
+use crate::harness::{Git, Request, Server, ServerOptions, escape, wait_until_whole};
+
+const CART: &str = "use crate::price::total;
+
+fn checkout() {
+    let sum = total(1, 2);
+    helper(sum);
+}
+
+fn helper(subtotal: u32) {
+    total(subtotal, 0);
+}
+";
+const PRICE: &str = "/// Adds <b>tax</b>.
+pub fn total(
+    net: u32,
+    tax: u32,
+) -> u32 {
+    net + tax
+}
+
+fn helper() {}
+";
+
+/// Starts a server with `owner/shop`, which has two branches and a tag.
+fn served(options: &ServerOptions) -> (Git, Server) {
+    let git = Git::new("shop");
+    git.write("src/cart.rs", CART.as_bytes());
+    git.write("src/price.rs", PRICE.as_bytes());
+    git.write("other/total.py", b"def total():\n    imported()\n");
+    git.write("other/deep/a (b) & c.txt", b"caf\xe9 cr\xe8me\nd\xe9j\xe0 vu needle\n");
+    let long = (1..=450).map(|line| format!("// {}\n", if line % 150 == 0 { "far" } else { "-" }));
+    git.write("src/long.rs", long.collect::<String>().as_bytes());
+    for number in 0..510 {
+        git.write(&format!("many/{number:03}.txt"), b"");
+    }
+    git.commit("first");
+    git.git(&["branch", "release/one"]);
+    git.git(&["tag", "v1"]);
+    let server = Server::start_with(options);
+    let added = server.cli(&["repo", "add", &git.url(), "--branch", "*", "--branch", "tags/*"]);
+    assert_eq!(added.code, 0, "{added:?}");
+    let id = server.get("/api/v1/repos/owner%2Fshop").json()["id"].as_str().unwrap().to_owned();
+    server.settled();
+    wait_until_whole(&id, |target| server.get(target));
+    (git, server)
+}
+
+fn shown(server: &Server, target: &str) -> String {
+    let reply = page(server.address, &format!("/r/owner/shop/-/{target}"));
+    assert_eq!(reply.status, 200, "{target}: {}", reply.text());
+    reply.text()
+}
+
+#[track_caller]
+fn assert_in_order(page: &str, texts: &[&str]) {
+    let mut rest = page;
+    for text in texts {
+        rest =
+            rest.split_once(text).unwrap_or_else(|| panic!("{text:?} is not next in:\n{page}")).1;
+    }
+}
+
+#[test]
+fn a_file_is_read_without_a_script() {
+    let (_git, server) = served(&ServerOptions::set(&["search.max_page_size=100"]));
+    let library = Git::with_files(
+        "library",
+        &[("lib.py", b"def imported(x):\n    pass\n"), ("lib.rs", b"fn imported() {}\n")],
+    );
+    server.add_whole(&library.url());
+    matches_stay_marked(&server);
+    the_tree_is_open_at_the_page(&server);
+    files_and_branches_are_found(&server);
+    names_lead_to_the_nearest_definition(&server);
+}
+
+fn matches_stay_marked(server: &Server) {
+    let marked =
+        |path: &str, query: &str| shown(server, &format!("file/{path}?q={}", escape(query)));
+    let cart = marked("src/cart.rs", "/\\btotal/ OR checkout");
+    assert_in_order(&cart, &["value=\"/\\btotal/ OR checkout\"", "href=\"#L1\">4 matches<"]);
+    assert_in_order(&cart, &["<mark>total</mark>;", "<mark class=\"def\">checkout</mark>"]);
+    assert!(cart.contains("/blame/src/cart.rs?q=%2F%5Cbtotal"), "{cart}");
+    let decoded = marked("other/deep/a%20(b)%20%26%20c.txt", "needle");
+    assert!(decoded.contains("déjà vu <mark>needle</mark>\n"), "{decoded}");
+    for (query, summary) in [
+        ("sym:helper", "1 match<"),
+        ("type:symbol helper", "1 match<"),
+        ("total lang:python", "No matches<"),
+        ("total lang:rustt", "The search failed<"),
+    ] {
+        assert_in_order(&marked("src/cart.rs", query), &[summary, "checkout"]);
+    }
+    let plain = shown(server, "file/src/cart.rs");
+    assert!(plain.contains("value=\"repo:owner/shop \"") && !plain.contains("<mark"), "{plain}");
+}
+
+fn the_tree_is_open_at_the_page(server: &Server) {
+    let cart = shown(server, "file/src/cart.rs?rev=v1");
+    let current = "/file/src/cart.rs?rev=v1\" aria-current=\"page\"";
+    assert_in_order(&cart, &["id=\"tree\"", "/tree/other?rev=v1", current, "price.rs?rev=v1"]);
+    assert!(!cart.contains("total.py"), "{cart}");
+    let folder = shown(server, "tree/other");
+    assert_in_order(&folder, &["/tree/other\" aria-current=\"page\"", "total.py", "id=\"sheet\""]);
+    let crowded = shown(server, "file/many/300.txt");
+    assert_in_order(&crowded, &[">270 more<", ">270.txt<", ">329.txt<", ">180 more<"]);
+    assert_eq!(shown(server, "tree/many?part=tree").matches("<li").count(), 510);
+    assert_in_order(&shown(server, "tree/many"), &["499.txt", "/tree/many?cursor=500"]);
+    let last = shown(server, "tree/many?cursor=500");
+    assert!(last.contains("509.txt") && !last.contains("499.txt") && !last.contains("Next page"));
+    assert_eq!(page(server.address, "/r/owner/shop/-/tree/many?cursor=x").status, 400);
+}
+
+fn files_and_branches_are_found(server: &Server) {
+    let found = |typed: &str| shown(server, &format!("find/?part=list&rev=v1&q={}", escape(typed)));
+    assert_in_order(
+        &found("sCrt"),
+        &["/file/src/cart.rs?rev=v1\"><mark>s</mark>rc/<mark>c</mark>"],
+    );
+    assert_in_order(&found("(b deep"), &["/file/other/deep/a%20%28b%29%20%26%20c.txt"]);
+    // More paths have this letter than one search returns.
+    let first = found("t");
+    assert_in_order(first.split("</li>").next().unwrap(), &["/file/other/total.py"]);
+    assert_in_order(&first, &["More files match"]);
+    for odd in ["\"><b>", "/[\\", "z) OR (z", &"é".repeat(900)] {
+        let nothing = found(odd);
+        assert!(nothing.contains("No indexed file") && !nothing.contains("<b>"), "{nothing}");
+    }
+    assert_in_order(&shown(server, "find/?q=price"), &["<h1>Go to file", "/file/src/price.rs\""]);
+
+    let blame = shown(server, "blame/src/cart.rs?rev=v1");
+    assert_in_order(&blame, &["cart.rs?rev=main\"", "?rev=v1\" aria-current", "release%2Fone"]);
+    let filtered = shown(server, "branches/src/cart.rs?page=blame&part=list&q=ONE");
+    assert!(filtered.contains("/blame/src/cart.rs?rev=release%2Fone"), "{filtered}");
+    assert_eq!(filtered.matches("<li>").count(), 1);
+}
+
+fn names_lead_to_the_nearest_definition(server: &Server) {
+    let card = |path: &str, name: &str| shown(server, &format!("name/{path}?part=card&q={name}"));
+    let total = card("src/cart.rs", "total");
+    assert_in_order(&total, &["Adds &lt;b&gt;tax", "net: ", "tax: ", "/file/src/price.rs#L2\""]);
+    assert!(!total.contains("net + tax"), "{total}");
+    assert_in_order(&card("src/cart.rs", "helper"), &["subtotal", "/file/src/cart.rs#L8\""]);
+    assert_in_order(&card("src/price.rs", "helper"), &["/file/src/price.rs#L9\""]);
+    assert_in_order(&card("other/total.py", "imported"), &["/r/owner/library/-/file/lib.py#L1\""]);
+    assert_eq!(card("src/cart.rs", "sum").trim(), "");
+
+    let panel = shown(server, "name/src/cart.rs?q=total");
+    let definitions = ["src/price.rs:2<", "other/total.py:1<", "5 lines in 3 files"];
+    assert_in_order(&panel, &definitions);
+    let uses = [">src/cart.rs<", "#L9\"", "(subtotal, ", ">src/price.rs<", ">other/total.py<"];
+    assert_in_order(&panel, &uses);
+    for odd in ["", "a%20b", "%22%3E%3Cb%3E", "%2F(%5C", "%24x"] {
+        assert!(!shown(server, &format!("name/src/cart.rs?q={odd}")).contains("\"><b>"), "{odd}");
+    }
+}
+
+#[test]
+fn a_file_links_to_its_connected_forge() {
+    let (forge, server) = (Forge::start(), Server::start_with(&ServerOptions::set(&[PLAIN])));
+    forge.add_credential(&server, "");
+    forge.has(&[forge.repository(1, "acme/app")]);
+    succeeded(&server.cli(&["connect", &forge.url(), "--wait"]));
+    let commit = server.settled()[0]["revisions"][0]["commit"].as_str().unwrap().to_owned();
+    let file = page(server.address, "/r/acme/app/-/file/plan.txt");
+    assert_has(&file, &[&format!("/src/commit/{commit}/plan.txt\" data-line=")]);
+}
+
+#[test]
+fn a_long_file_is_small_on_the_way() {
+    let function = |at: u32| {
+        let factor = at.wrapping_mul(2_654_435_761);
+        format!(
+            "/// Scales by {factor}.\nfn scale_{at}(x: u64) -> u64 {{\n    x * {factor}\n}}\n\n"
+        )
+    };
+    let text: String = (0..1_000).map(function).collect();
+    let (git, server) = (Git::with_files("shop", &[("a.rs", text.as_bytes())]), Server::start());
+    server.add_whole(&git.url());
+    let target = "/r/owner/shop/-/file/a.rs";
+    let last = "<span class=\"k\">fn</span> <span class=\"f\">scale_999</span>";
+    assert_has(&page(server.address, target), &["5,000 lines", "id=\"L5000\"", last]);
+    let request = Request::new("GET", target).header("Accept", PAGES);
+    let packed = request.header("Accept-Encoding", "gzip").send(server.address);
+    assert!(packed.body.len() < 150_000, "{} bytes", packed.body.len());
+}
+
+/// The server is below a path, which every request of the script has to keep.
+#[test]
+fn a_file_is_read_in_a_browser() {
+    let (_git, server) = served(&ServerOptions::set(&["http.public_url=https://example.com/code"]));
+    let variable = |name: &str| {
+        std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set: run `cargo xtask test`"))
+    };
+    let mut node = Command::new("node");
+    node.arg(format!("{}/browser/reader.mjs", variable("CARGO_MANIFEST_DIR")));
+    node.args(["AETERNA_TEST_BROWSER", "AETERNA_TEST_BROWSER_MODULES"].map(variable));
+    let output = node.arg(format!("{}/code", server.url())).output().expect("Node.js is installed");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}

@@ -1,0 +1,203 @@
+//! Tests of suggestions, and of the results page with its filters and its export.
+
+use serde_json::json;
+
+use super::sign_in::{ADMINISTRATOR, Guarded};
+use super::{assert_has, page, shop};
+use crate::access::signed;
+use crate::harness::{Git, Reply, Server, escape, wait_until_whole};
+
+/// Maximum size of a page's HTML.
+const PAGE_BYTES: usize = 150_000;
+
+fn search(server: &Server, query: &str) -> Reply {
+    page(server.address, &format!("/search?q={}", escape(query)))
+}
+
+fn suggestions(word: &str, rest: &str) -> String {
+    format!("/suggest?word={}&q={}", escape(word), escape(rest))
+}
+
+fn texts(reply: &Reply) -> Vec<String> {
+    let found = reply.json();
+    let found = found.as_array().unwrap_or_else(|| panic!("{found}")).iter();
+    found.map(|one| one["text"].as_str().unwrap().to_owned()).collect()
+}
+
+/// Returns the query of the last link before a text.
+#[track_caller]
+fn query_of(reply: &Reply, text: &str) -> String {
+    let page = reply.text();
+    let (before, _) = page.split_once(text).unwrap_or_else(|| panic!("{text} is not in {page}"));
+    let (_, link) = before.rsplit_once("href=\"/search?q=").unwrap();
+    let mut parts = link.split('"').next().unwrap().split('%');
+    let mut query = parts.next().unwrap().to_owned();
+    for part in parts {
+        query.push(char::from(u8::from_str_radix(&part[..2], 16).unwrap()));
+        query.push_str(&part[2..]);
+    }
+    query
+}
+
+fn garden() -> Git {
+    Git::with_files(
+        "garden",
+        &[
+            ("pine.rb", b"def pine_needle\nend\n"),
+            ("fir.rs", b"// needle\n"),
+            ("needles.rs", b"// fir\n"),
+            ("sums.txt", b"  =SUM(A1) needle, \"b\";@c\n"),
+        ],
+    )
+}
+
+#[test]
+fn what_is_indexed_is_suggested_counted_and_filtered() {
+    let (gits, server) = ([shop(), garden()], Server::start());
+    for git in &gits {
+        server.add_whole(&git.url());
+    }
+
+    let suggested = |word, rest| texts(&server.get(&suggestions(word, rest)));
+    assert_eq!(suggested("lang:r", ""), ["lang:Rust", "lang:Ruby"]);
+    assert_eq!(suggested("-l:r", "x repo:owner/shop"), ["-lang:Rust"]);
+    assert_eq!(suggested("path:car", ""), ["path:src/cart.rs"]);
+    assert_eq!(suggested("needle", ""), ["sym:needle", "sym:pine_needle", "path:needles.rs"]);
+    assert_eq!(suggested("gard", ""), ["repo:owner/garden"]);
+    assert_eq!(suggested("needle", "where is the"), [""; 0], "a sentence has no names");
+    assert_eq!(suggested("needle", "repo:/(/"), [""; 0], "a half-typed filter is no error");
+    let link = "/r/owner/garden/-/file/pine.rb?rev=main#L1";
+    assert_eq!(
+        server.get(&suggestions("pine_", "")).json()[0]["target"],
+        json!({"kind": "Definition", "name": "pine_needle", "link": link})
+    );
+
+    for query in ["select:repo needle", "type:repo needle"] {
+        let found = search(&server, query);
+        assert_has(&found, &[">2 repositories in ", "data-documents=\"2 repositories\""]);
+        assert_eq!(query_of(&found, ">3 files<"), "needle repo:owner/shop");
+    }
+    let first = search(&server, "select:repo needle count:1");
+    assert_has(&first, &[">1+ repositories in ", "data-documents=\"2 repositories\""]);
+
+    let all = search(&server, "needle");
+    assert_eq!(query_of(&all, "\"Exclude Rust\""), "needle -lang:Rust");
+    assert_eq!(query_of(&all, ">Match case<"), "needle case:yes");
+    let one = search(&server, "l:rust needle case:yes");
+    assert_eq!(query_of(&one, "<span>Rust<"), "needle case:yes");
+    assert_eq!(query_of(&one, "<span>Ruby<"), "(l:rust OR lang:Ruby) needle case:yes");
+    assert_eq!(query_of(&one, ">Match case<"), "l:rust needle");
+    let two = search(&server, "needle (lang:Rust OR lang:Ruby)");
+    assert_has(&two, &[">4 files in "]);
+    assert_eq!(query_of(&two, "\"Remove lang:Rust\""), "needle lang:Ruby");
+    assert_eq!(query_of(&two, "<span>Python<"), "needle (lang:Rust OR lang:Ruby OR lang:Python)");
+
+    let sentence = search(&server, "needle in the first line").text();
+    let (matches, related) = sentence.split_once("</details>").unwrap_or_default();
+    assert!(matches.contains("1 file with all of these words: <code>"), "{sentence}");
+    assert!(matches.contains("cart.rs") && related.contains("Most of these words"), "{sentence}");
+    assert!(!search(&server, "needle pine").text().contains("class=\"accidental\""));
+
+    let excerpt = |lines: &str| {
+        server.get(&format!("/excerpt/r/owner/shop/-/file/src/cart.rs?rev=main&lines={lines}"))
+    };
+    let lines = excerpt("1-1,4-9").text();
+    assert!(lines.contains("the first line") && !lines.contains("needle"), "{lines}");
+    assert_eq!(lines.matches("class=\"number\"").count(), 2, "{lines}");
+    for wrong in ["", "0-1", "2-1", "1-4294967295"] {
+        assert_eq!(excerpt(wrong).status, 400, "{wrong}");
+    }
+
+    let export = server.get("/search.csv?q=needle+file:sums");
+    assert_eq!(export.header("content-disposition"), Some("attachment; filename=\"results.csv\""));
+    let expected = format!(
+        "\u{feff}\"repository\",\"path\",\"branch\",\"language\",\"line\",\"text\",\"url\"\r\n\
+         \"owner/garden\",\"sums.txt\",\"main\",\"Text\",\"1\",\"'=SUM(A1) needle, \"\"b\"\";'@c\",\
+         \"{}/r/owner/garden/-/file/sums.txt?rev=main#L1\"\r\n",
+        server.url()
+    );
+    assert_eq!(export.text(), expected);
+    assert_eq!(server.get("/search.csv?q=lang:rustt").status, 400);
+}
+
+#[test]
+fn pages_and_exports_are_bounded() {
+    let long = format!("{}\n", "let pin = (1, \"a\", 'b', true); ".repeat(60)).repeat(4);
+    let files: Vec<(String, String)> = (0..120)
+        .map(|file| {
+            let long = if file < 30 { &*long } else { "let pin = 1;\n" };
+            let text = format!("{long}// {file}\n{}", "// needle\n".repeat(90));
+            (format!("crates/some-long-name/src/deep/inside/module_{file}.rs"), text)
+        })
+        .chain([("many.txt".to_owned(), "straw\n".repeat(1_001))])
+        .collect();
+    let files: Vec<(&str, &[u8])> =
+        files.iter().map(|(path, text)| (path.as_str(), text.as_bytes())).collect();
+    let (git, server) = (Git::with_files("shop", &files), Server::start());
+    server.add(&git.url());
+    for query in ["true", "needle", "pin count:all", "/./ file:module_7.rs"] {
+        let found = search(&server, query);
+        assert_has(&found, &["<code>", "<mark"]);
+        assert!(found.body.len() <= PAGE_BYTES, "{query}: {} bytes", found.body.len());
+    }
+
+    for (query, rows, reason) in [
+        ("needle", 10_000, "more results than these 10000 rows"),
+        ("needle count:2", 180, "more results than these 180 rows"),
+        ("straw", 1_000, "1 of the files had more matches"),
+    ] {
+        let export = server.get(&format!("/search.csv?q={}", escape(query)));
+        let (name, text) = (export.header("content-disposition").unwrap(), export.text());
+        assert!(name.ends_with("\"results-incomplete.csv\""), "{query}: {name}");
+        assert_eq!(text.lines().count(), rows + 2, "{query}");
+        let last = text.lines().last().unwrap();
+        assert!(last.starts_with("\"Not complete: ") && last.contains(reason), "{last}");
+    }
+}
+
+#[test]
+fn a_hidden_repository_is_not_suggested_counted_or_exported() {
+    let (gits, guarded) = ([shop(), garden()], Guarded::start());
+    let built_in = guarded.cli(ADMINISTRATOR, &["policy", "show", "0"]);
+    let hiding = "forbid (principal, action, resource is CodeSearch::Repository)
+        when { resource.name == \"owner/garden\" && principal.name == \"ann\" };";
+    let file = guarded.server.data().join("policies.cedar");
+    std::fs::write(&file, format!("{built_in}\n{hiding}\n")).unwrap();
+    guarded.cli(ADMINISTRATOR, &["policy", "set", file.to_str().unwrap()]);
+    let [ann, ina] = ["ann", "ina"].map(|name| guarded.sign_in(&guarded.token(name, "developer")));
+    let targets = [
+        suggestions("needle", ""),
+        suggestions("needle", "repo:owner/garden"),
+        suggestions("garden", ""),
+        suggestions("lang:", ""),
+        suggestions("lang:", "repo:garden"),
+        suggestions("repo:o", ""),
+        suggestions("rev:m", "repo:owner/garden"),
+        suggestions("sym:pine", ""),
+        suggestions("path:fir", ""),
+        "/search.csv?q=needle".to_owned(),
+        "/excerpt/r/owner/garden/-/file/fir.rs?lines=1-1".to_owned(),
+    ];
+    let answer = |cookie: &str, target: &str| {
+        let reply = guarded.send("GET", target, cookie, "");
+        (reply.status, reply.text().replace(reply.header("x-request-id").unwrap(), ""))
+    };
+    let add = |git: &Git, name: &str| {
+        guarded.cli(ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
+        let address = guarded.server.address;
+        wait_until_whole(&escape(name), |target| {
+            signed("GET", target, ADMINISTRATOR).send(address)
+        });
+    };
+    add(&gits[0], "owner/shop");
+    let before = targets.clone().map(|target| answer(&ann, &target));
+    add(&gits[1], "owner/garden");
+    for (target, before) in targets.iter().zip(before) {
+        assert_eq!(answer(&ann, target), before, "{target}");
+    }
+    assert!(answer(&ina, &suggestions("lang:", "")).1.contains("Ruby"));
+    assert!(answer(&ina, &suggestions("garden", "")).1.contains("owner/garden"));
+    // The other values of a filter are counted by a search of their own.
+    let facets = |cookie| answer(cookie, "/search?part=facets&q=needle+repo:owner/shop").1;
+    assert!(facets(&ina).contains("garden") && !facets(&ann).contains("garden"));
+}
