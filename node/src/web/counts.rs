@@ -18,11 +18,13 @@ use crate::http::search::{request_of, search};
 
 /// Time limit for a count. After it, the count is a lower bound.
 const DEADLINE: Duration = Duration::from_secs(2);
+/// Results whose folders are counted. The engine has no facet for folders.
+const RESULTS_FOR_FOLDERS: u64 = 500;
 
 /// Renders the facets. After a failure they are left out, as the page works without them.
 pub async fn facets(visitor: &Visitor, query: &str) -> String {
     let rendered = async {
-        let answer = counted(visitor, query).await?;
+        let answer = counted_and_listed(visitor, query, RESULTS_FOR_FOLDERS).await?;
         let narrowed = Narrowed::new(query);
         let mut lists = List::all(&narrowed, about(query), &answer);
         for list in &mut lists {
@@ -43,19 +45,31 @@ pub async fn facets(visitor: &Visitor, query: &str) -> String {
 
 /// Counts all results of a query.
 async fn counted(visitor: &Visitor, query: &str) -> Result<SearchAnswer, Problem> {
+    counted_and_listed(visitor, query, 1).await
+}
+
+/// Counts all results of a query, and lists the first ones without their lines.
+async fn counted_and_listed(
+    visitor: &Visitor,
+    query: &str,
+    listed: u64,
+) -> Result<SearchAnswer, Problem> {
+    let listed = listed.min(visitor.state.config.max_page_size);
     let parameters = SearchParameters {
         q: query.to_owned(),
-        page_size: Some(1),
+        page_size: i64::try_from(listed).ok(),
         chunks: Some(false),
         facets: Some(true),
         ..SearchParameters::default()
     };
     let mut request = request_of(&visitor.state, &visitor.caller, parameters)?;
-    request.limits.documents = 1;
+    request.limits.documents = usize::try_from(listed).unwrap_or(usize::MAX);
     request.limits.deadline = request.limits.deadline.min(DEADLINE);
     within_limits(visitor, request, |state, caller, request| {
-        let response = search(state, caller, request, &Collected::default())?;
-        Ok(SearchAnswer::new(response, u64::from(state.manager.index().count())))
+        let results = Collected::default();
+        let response = search(state, caller, request, &results)?;
+        let answer = SearchAnswer::new(response, u64::from(state.manager.index().count()));
+        Ok(SearchAnswer { results: results.take(), ..answer })
     })
     .await
 }

@@ -1,4 +1,6 @@
-//! Result counts by repository, language, author and month, as links that choose or exclude values.
+//! Result counts by repository, language, folder, author and month, as links that choose or exclude values.
+
+use std::collections::BTreeSet;
 
 use aeterna_index::TicketKind;
 use aeterna_index::languages::Language;
@@ -7,13 +9,15 @@ use aeterna_index::search::{FACET_VALUES, about};
 use askama::Template;
 
 use super::query::{Choice, Counting, Narrowed, counting, filter, name_and_value};
-use super::{filters, links, text};
+use super::{filters, folders, links, text};
 use crate::api::search::{Count, FacetValue, Relation, SearchAnswer};
 
 /// Number of values that are visible before the list is unfolded.
 const SHOWN: usize = 8;
 /// Bytes of HTML for the values of all lists.
 const PAGE_BYTES: usize = 36_000;
+/// Bytes of HTML for the list of folders.
+const FOLDER_BYTES: usize = 8_000;
 /// Bytes of the markup around a value.
 const VALUE_MARKUP: usize = 110;
 /// The qualifiers that have a list, in the order of the page.
@@ -238,16 +242,54 @@ impl Facets {
             };
             facets.push(Facet::new("State", states.into_iter().map(state).collect()));
         }
-        let mut left = PAGE_BYTES;
+        let mut by_folder = by_folder(query, answer);
+        let mut left = PAGE_BYTES.saturating_sub(by_folder.as_ref().map_or(0, |facet| facet.bytes));
         for (lists_left, list) in (1..=lists.len()).rev().zip(lists) {
+            if !matches!(list.qualifier, "repo" | "lang") {
+                facets.extend(by_folder.take());
+            }
             let facet = list.facet(left / lists_left);
             left = left.saturating_sub(facet.bytes);
             facets.push(facet);
         }
+        facets.extend(by_folder);
         let matches = answer.stats.match_count;
         let matches = (matches.value > 0).then(|| text::counted(matches, "match", "matches"));
         Self { matches, documents: results_of(query, answer), facets }
     }
+}
+
+/// Lists the folders of an answer's results. The counts are lower bounds unless it lists all results.
+fn by_folder(query: &str, answer: &SearchAnswer) -> Option<Facet> {
+    if about(query) != About::Code || counting(query) != Counting::Documents {
+        return None;
+    }
+    // A search for symbols lists a file once for each of them.
+    let files: BTreeSet<_> = (answer.results.iter())
+        .filter(|result| result.path_base64.is_none())
+        .map(|result| (&*result.path, &result.repository, &result.object))
+        .collect();
+    let paths: Vec<&str> = files.iter().map(|(path, ..)| *path).collect();
+    let all = answer.stats.document_count;
+    let relation = if paths.len() as u64 == all.value { all.relation } else { Relation::Gte };
+    let (narrowed, mut facet) = (Narrowed::new(query), Facet::new("Folder", Vec::new()));
+    for (folder, value) in folders::count(&paths) {
+        if facet.bytes >= FOLDER_BYTES {
+            facet.unlisted += 1;
+            continue;
+        }
+        let term = folders::filter(folder);
+        let value = Value {
+            exclude: Some(links::search(&narrowed.with(&format!("-{term}")))),
+            ..Value::new(folder, Count { value, relation }, &folders::within(&narrowed, &term))
+        };
+        facet.bytes += value.bytes();
+        match facet.values.len() < SHOWN {
+            true => facet.values.push(value),
+            false => facet.more.push(value),
+        }
+    }
+    (!facet.values.is_empty()).then_some(facet)
 }
 
 /// Formats the count of all results.

@@ -23,6 +23,7 @@ mod facets;
 mod files;
 mod filters;
 mod finder;
+mod folders;
 mod frame;
 mod fuzzy;
 mod help;

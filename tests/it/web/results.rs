@@ -92,6 +92,17 @@ fn what_is_indexed_is_suggested_counted_and_filtered() {
     assert_eq!(query_of(&two, "\"Remove lang:Rust\""), "needle lang:Ruby");
     assert_eq!(query_of(&two, "<span>Python<"), "needle (lang:Rust OR lang:Ruby OR lang:Python)");
 
+    let paths = ["lib/a (b)/1.c", "lib/a (b)/2.c", "lib/c++/3.c", "lib/4.c", "doc/lib/5.c"];
+    let folders = Git::with_files("folders", &paths.map(|path| (path, &b"acorn\n"[..])));
+    server.add_whole(&folders.url());
+    let top = search(&server, "acorn");
+    assert_has(&top, &["<span>lib/</span> <b>4</b>", "<span>doc/</span> <b>1</b>"]);
+    assert_has(&search(&server, &query_of(&top, "\"Exclude lib/\"")), &[">1 file in "]);
+    let below = search(&server, &query_of(&top, "<span>lib/<"));
+    assert_has(&below, &[">4 files in "]);
+    assert_eq!(query_of(&below, "<span>lib/c++/<"), r"acorn path:^lib/c\+\+/");
+    assert_has(&search(&server, &query_of(&below, "<span>lib/a (b)/<")), &[">2 files in "]);
+
     let sentence = search(&server, "needle in the first line").text();
     let (matches, related) = sentence.split_once("</details>").unwrap_or_default();
     assert!(matches.contains("1 file with all of these words: <code>"), "{sentence}");
