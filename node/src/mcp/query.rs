@@ -28,6 +28,11 @@ pub fn lists_files(query: &str) -> bool {
     about(query) == About::Code && parsed(query).is_some_and(has_files)
 }
 
+/// Whether a query has `select:`.
+pub fn selects(query: &str) -> bool {
+    parsed(query).is_some_and(|query| query.options.select.is_some())
+}
+
 /// Refuses `count:`, with which a single page could have all results.
 pub fn refuse_count(query: &str) -> Result<(), Failure> {
     match parsed(query).is_some_and(|query| query.options.count.is_some()) {

@@ -7,9 +7,11 @@ use aeterna_index::search::{Intent, intent};
 use super::answer::Answer;
 use super::api::{Api, Call, Failure, ask};
 use super::gaps::Gaps;
-use super::query::{lists_files, restricted};
+use super::query::{lists_files, restricted, selects};
 use crate::api::question::SearchMode;
-use crate::api::search::{Count, ResultType, SearchAnswer, SearchParameters, SearchResult};
+use crate::api::search::{
+    Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
+};
 
 /// The content that results come with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +40,22 @@ impl Page {
     /// Whether the query has no results.
     pub fn is_empty(&self) -> bool {
         self.found.results.is_empty() && self.found.next_cursor.is_none()
+    }
+
+    /// Returns the number of results on all pages.
+    fn total(&self) -> Count {
+        let SearchAnswer { results, stats, next_cursor, .. } = &self.found;
+        match results.first().map(|first| &first.kind) {
+            Some(ResultType::Symbol) => stats.match_count,
+            // The server counts the matching files of these repositories.
+            Some(ResultType::Repository) if selects(&self.query) => Count {
+                value: results.len() as u64,
+                relation: next_cursor
+                    .as_ref()
+                    .map_or(stats.document_count.relation, |_| Relation::Gte),
+            },
+            _ => stats.document_count,
+        }
     }
 }
 
@@ -127,11 +145,10 @@ impl Results {
     /// Starts from the first page of a query, and notes what the search left out.
     pub async fn new(api: &impl Api, page: Page, answer: &mut Answer) -> Result<Self, Failure> {
         let found = &page.found;
-        let are_symbols = found.results.first().is_some_and(|one| one.kind == ResultType::Symbol);
         let mut results = Self {
             query: page.query.clone(),
             content: page.content,
-            total: if are_symbols { found.stats.match_count } else { found.stats.document_count },
+            total: page.total(),
             few: found.next_cursor.is_none().then_some(found.results.len()),
             lines: found.next_cursor.is_none().then_some(found.stats.line_count.value),
             queues: VecDeque::new(),

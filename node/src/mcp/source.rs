@@ -60,15 +60,10 @@ impl Source {
         Ok(Self { definitions: definitions.collect(), text })
     }
 
-    /// Returns the heading for a line, such as `in Parser.next 40-62`: the innermost function around it, or else the
-    /// innermost type or constant. None is needed if all lines from its name to this line are shown.
+    /// Returns the heading for a line, such as `in Parser.next 40-62`. None is needed if all lines from the name of
+    /// its definition to this line are shown.
     pub fn scope(&self, line: u32, shown: &HashSet<u32>) -> Option<String> {
-        let encloses = |one: &&Definition| {
-            one.extent.contains(&line) && one.extent.start() < one.extent.end() && !is_module(one)
-        };
-        let around = self.definitions.iter().filter(encloses);
-        let inner = around
-            .min_by_key(|one| (!one.kind.is_callable(), one.extent.end() - one.extent.start()))?;
+        let (_, inner) = self.innermost(line, |one| one.extent.start() < one.extent.end())?;
         let mut between = inner.line.min(line)..=inner.line.max(line);
         if between.all(|other| shown.contains(&other)) {
             return None;
@@ -77,15 +72,20 @@ impl Source {
         Some(format!("in {} {first}-{last}", self.qualified_name(inner)))
     }
 
-    /// Returns the index of the definition that a line belongs to: the innermost function around it, or else the
-    /// innermost type or constant.
+    /// Returns the index of the definition that a line belongs to.
     pub fn owner(&self, line: u32) -> Option<usize> {
+        self.innermost(line, |_| true).map(|(index, _)| index)
+    }
+
+    /// Returns the innermost function around a line, or else the innermost type or constant, with its index.
+    fn innermost(
+        &self,
+        line: u32,
+        admits: fn(&Definition) -> bool,
+    ) -> Option<(usize, &Definition)> {
         let all = self.definitions.iter().enumerate();
-        let around = all.filter(|(_, one)| one.extent.contains(&line) && !is_module(one));
-        let inner = around.min_by_key(|(_, one)| {
-            (!one.kind.is_callable(), one.extent.end() - one.extent.start())
-        });
-        inner.map(|(index, _)| index)
+        all.filter(|(_, one)| one.extent.contains(&line) && !is_module(one) && admits(one))
+            .min_by_key(|(_, one)| (!one.kind.is_callable(), one.extent.end() - one.extent.start()))
     }
 
     /// Returns the type or function that a definition is in.
