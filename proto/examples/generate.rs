@@ -7,9 +7,10 @@
 use std::error::Error;
 
 /// Each contract with its package and the file that its code is in.
-pub(crate) const CONTRACTS: [(&str, &str, &str); 2] = [
+pub(crate) const CONTRACTS: [(&str, &str, &str); 3] = [
     ("node.proto", "aeterna.node.v1", "generated.rs"),
     ("zoekt.proto", "zoekt.webserver.v1", "zoekt.rs"),
+    ("scip.proto", "scip", "scip.rs"),
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {
