@@ -4,6 +4,7 @@ use aeterna_index::search as engine;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::changes::{Change, MatchedHunk};
 use super::question::SearchMode;
 
 /// A search.
@@ -113,6 +114,10 @@ pub enum ResultType {
     User,
     /// An organisation or a group.
     Org,
+    /// The lines that one commit changed in one file.
+    Diff,
+    /// A commit; `chunks` have the matches in its message.
+    Commit,
 }
 
 /// The forge's metadata of an issue, a pull request, a page of a wiki, a user or an organisation.
@@ -155,7 +160,7 @@ pub struct SearchResult {
     pub repository: String,
     /// Id of the repository.
     pub repository_id: String,
-    /// Commit of the first of `branches`.
+    /// Commit of the first of `branches`; for `diff` and `commit`, the commit that was found.
     pub commit: String,
     /// Indexed branches and tags that hold the document, the default branch first.
     pub branches: Vec<String>,
@@ -187,6 +192,12 @@ pub struct SearchResult {
     /// Its page on the forge, for `issue`, `pr` and `wiki`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub page: Option<ForgePage>,
+    /// Author, time and subject of the commit, for `diff` and `commit`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<Change>,
+    /// The hunks with matches, for `diff`, which has no `chunks`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hunks: Vec<MatchedHunk>,
     /// Its description on its forge, for `repository`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,

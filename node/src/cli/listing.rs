@@ -142,7 +142,9 @@ fn check_file(result: &SearchResult) -> Result<(), CommandError> {
         | ResultType::Pr
         | ResultType::Wiki
         | ResultType::User
-        | ResultType::Org => {
+        | ResultType::Org
+        | ResultType::Diff
+        | ResultType::Commit => {
             let detail =
                 "`--vimgrep` prints places in files, and this query finds none: leave out `type:`";
             Err(CommandError::Other(detail.to_owned()))

@@ -36,6 +36,8 @@ fn result(path: &str, content: &str, start: (u64, u32), ranges: &[(u64, u64)]) -
         match_count: ranges.len() as u64,
         symbol: None,
         page: None,
+        change: None,
+        hunks: Vec::new(),
         description: None,
         score: 0.0,
     }

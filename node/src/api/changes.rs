@@ -1,0 +1,70 @@
+//! The parts of results of `type:diff` and `type:commit` that results about code do not have.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::search::Span;
+
+/// The commit of a result of type `diff` or `commit`. Its id is the result's `commit`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Change {
+    /// Who wrote it, such as `Ada Lovelace <ada@example.org>`.
+    pub author: String,
+    /// When it was written.
+    pub authored_at: String,
+    /// Who committed it.
+    pub committer: String,
+    /// When it was committed. Results are sorted by this time, newest first.
+    pub committed_at: String,
+    /// The first line of its message.
+    pub subject: String,
+    /// What happened to the file, for `diff`: `added`, `deleted`, `modified` or `renamed`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<String>,
+    /// The former path of a renamed file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub old_path: Option<String>,
+}
+
+/// Adjacent changed lines, without unchanged ones, as in `git diff --unified=0`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct MatchedHunk {
+    /// Number of the first removed line in the parent, from 1; if none is removed, of the line before.
+    pub old_start: u32,
+    /// Number of removed lines.
+    pub old_lines: u32,
+    /// Number of the first added line in the commit, like `oldStart`.
+    pub new_start: u32,
+    /// Number of added lines.
+    pub new_lines: u32,
+    /// The removed lines, then the added ones. Of a long hunk, only those with matches and their context.
+    pub lines: Vec<ChangedLine>,
+}
+
+/// A line that a commit added or removed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ChangedLine {
+    /// Whether it was added or removed.
+    pub kind: LineChange,
+    /// Its number from 1: in the commit if it was added, in the parent if it was removed.
+    pub line: u32,
+    /// The line without its line feed; bytes that are no text are replaced by U+FFFD.
+    pub content: String,
+    /// Matched bytes of `content`, ascending.
+    pub ranges: Vec<Span>,
+    /// Whether a long line was cut around its match.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cut: bool,
+}
+
+/// What a commit did to a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum LineChange {
+    /// The commit has it, and its parent does not.
+    Added,
+    /// The parent has it, and the commit does not.
+    Removed,
+}
