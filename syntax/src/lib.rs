@@ -1,4 +1,4 @@
-//! Programming languages: detection, definitions and syntax highlighting. `docs/languages.md` lists the languages.
+//! Programming languages: detection, definitions, navigation and syntax highlighting. `docs/languages.md` lists the languages.
 //!
 //! Layers, lowest first:
 //!
@@ -7,12 +7,14 @@
 //!    for their parsers.
 //! 3. `grammars` has one file for each language with a tree-sitter grammar.
 //! 4. [`Extractor`] finds the definitions of a file, and [`highlight`] its colours.
+//! 5. [`navigation`] finds the definition that a name means, and its references.
 
 mod extractor;
 mod grammar;
 mod grammars;
 pub mod highlight;
 pub mod languages;
+pub mod navigation;
 mod outline;
 pub mod package;
 mod patterns;

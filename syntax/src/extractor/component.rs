@@ -23,18 +23,18 @@ fn compile(pattern: &str) -> Option<Regex> {
 }
 
 /// The scripts of a component, at their positions in the file.
-pub(super) struct Scripts {
-    pub(super) grammar: &'static Grammar,
+pub(crate) struct Scripts {
+    pub(crate) grammar: &'static Grammar,
     /// As long as the file, with spaces in place of everything else.
-    pub(super) text: Vec<u8>,
+    pub(crate) text: Vec<u8>,
 }
 
-pub(super) fn is_component(language: Language) -> bool {
+pub(crate) fn is_component(language: Language) -> bool {
     LANGUAGES.contains(&language.name())
 }
 
 impl Scripts {
-    pub(super) fn of(content: &[u8]) -> Self {
+    pub(crate) fn of(content: &[u8]) -> Self {
         let blank = |byte: &u8| if *byte == b'\n' { b'\n' } else { b' ' };
         let mut scripts =
             Self { grammar: &javascript::GRAMMAR, text: content.iter().map(blank).collect() };

@@ -2,7 +2,7 @@
 //! are parsed, others are searched with patterns.
 
 mod budget;
-mod component;
+pub(crate) mod component;
 mod limits;
 mod recovery;
 
@@ -246,6 +246,16 @@ impl Extractor {
         Ok(parsed)
     }
 
+    /// Parses a text within the default limit on work.
+    pub(crate) fn tree(
+        &mut self,
+        grammar: &'static Grammar,
+        text: &[u8],
+    ) -> Result<Tree, SymbolError> {
+        self.use_grammar(grammar)?;
+        self.parse(text, &mut Budget::new(&Limits::default(), text.len(), &|| false))
+    }
+
     fn use_grammar(&mut self, grammar: &'static Grammar) -> Result<(), SymbolError> {
         if self.grammar != Some(grammar) {
             self.grammar = None;
@@ -277,7 +287,7 @@ impl Extractor {
     }
 }
 
-fn check_size(content: &[u8], limit: usize) -> Result<(), SymbolError> {
+pub(crate) fn check_size(content: &[u8], limit: usize) -> Result<(), SymbolError> {
     let limit = limit.min(u32::MAX as usize);
     if content.len() > limit {
         let size = content.len();

@@ -51,7 +51,7 @@ pub(crate) fn for_language(language: Language) -> Option<&'static Grammar> {
 }
 
 /// Returns the children of a node. Requesting each by its index would take quadratic time.
-fn children<'t>(node: Node<'t>) -> impl Iterator<Item = Node<'t>> {
+pub(crate) fn children<'t>(node: Node<'t>) -> impl Iterator<Item = Node<'t>> {
     let mut cursor = node.walk();
     let mut more = cursor.goto_first_child();
     std::iter::from_fn(move || {
@@ -66,7 +66,10 @@ fn child_of_kind<'t>(node: Node<'t>, kinds: &[&str]) -> Option<Node<'t>> {
 }
 
 /// Returns the children in a field that can occur several times.
-fn children_in_field<'t>(node: Node<'t>, field: &'static str) -> impl Iterator<Item = Node<'t>> {
+pub(crate) fn children_in_field<'t>(
+    node: Node<'t>,
+    field: &'static str,
+) -> impl Iterator<Item = Node<'t>> {
     let mut cursor = node.walk();
     let mut more = cursor.goto_first_child();
     std::iter::from_fn(move || {

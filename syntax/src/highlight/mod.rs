@@ -17,8 +17,11 @@ use lexer::Extent;
 /// Returns the colours of a whole file. `language` is linguist's name. When `stop` becomes non-zero, parsing ends and
 /// the lexer takes over. The result is empty if the language has no rules or the text is too large.
 pub fn colours(language: &str, text: &[u8], stop: &AtomicUsize) -> Styles {
-    tree::colours(language, text, stop)
-        .unwrap_or_else(|| lexer::colours(language, text, Extent::File))
+    tree::colours(language, text, stop).unwrap_or_else(|| lexical_colours(language, text))
+}
+
+pub(crate) fn lexical_colours(language: &str, text: &[u8]) -> Styles {
+    lexer::colours(language, text, Extent::File)
 }
 
 /// Returns the colours of some lines of a file, in time proportional to their length.

@@ -1,0 +1,229 @@
+//! Bindings and functions.
+
+use tree_sitter::Node;
+
+use super::{Builder, MAX_PARTS, MaybeNode};
+use crate::SymbolKind;
+use crate::navigation::model::{
+    Binding, BindingId, Expr, ExprId, Occurrence, Role, ScopeId, ScopeKind, Signature, Space,
+    UNKNOWN,
+};
+
+impl Builder<'_> {
+    pub(crate) fn bind(&mut self, name: &str, start: Option<u32>, value: ExprId) -> BindingId {
+        let (id, name) = (self.file.bindings.len() as BindingId, self.intern(name));
+        let generics = match self.file.expr(value) {
+            Expr::Function(signature) => Some(signature.scope),
+            _ => None,
+        };
+        self.file.bindings.push(Binding {
+            name,
+            start,
+            scope: self.scope,
+            visible_from: 0,
+            kind: None,
+            space: Space::ANY,
+            role: Role::Definition,
+            is_private: false,
+            value,
+            generics,
+        });
+        self.latest.insert((self.scope, name), id);
+        if let Some(start) = start {
+            let expr = self.add(Expr::Defined(id));
+            self.file.occurrences.push(Occurrence { start, name, expr });
+        }
+        id
+    }
+
+    /// Defines a name that is visible in the whole current scope.
+    pub(crate) fn define<'t>(
+        &mut self,
+        name: impl MaybeNode<'t>,
+        kind: Option<SymbolKind>,
+        space: Space,
+        value: ExprId,
+    ) -> Option<BindingId> {
+        let text = Some(self.text(name)).filter(|text| !matches!(*text, "" | "_"))?;
+        let binding = Some(self.bind(text, Some(name.into()?.start_byte() as u32), value));
+        let kind = match kind {
+            Some(SymbolKind::Function) if self.is_in_type() => Some(SymbolKind::Method),
+            Some(SymbolKind::Variable) if self.is_in_type() => Some(SymbolKind::Field),
+            Some(SymbolKind::Variable) if self.is_local() => None,
+            kind => kind,
+        };
+        self.change(binding, |it| (it.kind, it.space) = (kind, space));
+        binding
+    }
+
+    /// Defines a variable or field. A local one is visible from the byte `from` on.
+    pub(crate) fn variable<'t>(
+        &mut self,
+        name: impl MaybeNode<'t>,
+        space: Space,
+        value: ExprId,
+        from: usize,
+    ) -> Option<BindingId> {
+        let binding = self.define(name, Some(SymbolKind::Variable), space, value);
+        if self.is_local() {
+            self.change(binding, |it| it.visible_from = from as u32);
+        }
+        binding
+    }
+
+    /// Defines a variable, or uses it if the current scope has it. It keeps its first known value.
+    pub(crate) fn assign<'t>(&mut self, name: impl MaybeNode<'t>, space: Space, value: ExprId) {
+        match self.declared(self.text(name)).filter(|&it| self.file.binding(it).space.meets(space))
+        {
+            Some(binding) => {
+                self.name(name, space);
+                if self.file.binding(binding).value == UNKNOWN {
+                    self.change(Some(binding), |it| it.value = value);
+                }
+            }
+            None => _ = self.variable(name, space, value, 0),
+        }
+    }
+
+    /// Handles an assignment to a field of `self`, which defines it unless the enclosing type has it.
+    pub(crate) fn assign_field<'t>(
+        &mut self,
+        name: impl MaybeNode<'t>,
+        space: Space,
+        value: ExprId,
+    ) {
+        let Some(scope) = self.enclosing_type() else { return };
+        self.within(scope, |builder| match builder.declared(builder.text(name)) {
+            Some(binding) => {
+                let this = builder.this();
+                builder.member(this, name, space);
+                if builder.file.binding(binding).value == UNKNOWN {
+                    builder.change(Some(binding), |it| it.value = value);
+                }
+            }
+            None => _ = builder.variable(name, space, value, 0),
+        });
+    }
+
+    /// Makes a name stand for what `value` means. The reader records the name's occurrence.
+    pub(crate) fn alias(&mut self, name: &str, value: ExprId) {
+        let binding = self.bind(name, None, value);
+        self.set_role(Some(binding), Role::Import);
+    }
+
+    /// Like [`Builder::alias`], for a name that is written only here, as after `as`.
+    pub(crate) fn import_as<'t>(&mut self, name: impl MaybeNode<'t>, value: ExprId) {
+        self.occurs(name, value);
+        self.alias(self.text(name), value);
+    }
+
+    /// Reads the import of a dotted name, whose package ends before its first capitalised part or else its last part.
+    pub(crate) fn import_path(
+        &mut self,
+        names: &[Node<'_>],
+        is_glob: bool,
+        alias: Option<Node<'_>>,
+    ) {
+        let texts: Vec<_> = names.iter().take(MAX_PARTS).map(|name| self.text(*name)).collect();
+        let capitalised = texts.iter().position(|name| name.starts_with(char::is_uppercase));
+        let length = capitalised.unwrap_or(texts.len().saturating_sub(usize::from(!is_glob)));
+        let package = self.package(&texts[..length].join("."));
+        let value =
+            names[length..].iter().fold(package, |of, name| self.member(of, *name, Space::ANY));
+        match alias {
+            _ if is_glob => self.current().globs.push(value),
+            Some(alias) => self.import_as(alias, value),
+            None => self.alias(self.text(names.last().copied()), value),
+        }
+    }
+
+    pub(crate) fn type_parameter<'t>(
+        &mut self,
+        name: impl MaybeNode<'t>,
+        bound: ExprId,
+    ) -> Option<BindingId> {
+        let binding = self.define(name, None, Space::TYPE, bound);
+        self.set_role(binding, Role::TypeParameter);
+        if self.current().type_parameters.len() < MAX_PARTS {
+            self.current().type_parameters.extend(binding);
+        }
+        binding
+    }
+
+    /// Returns the latest binding of a name in the current scope.
+    pub(crate) fn declared(&self, name: &str) -> Option<BindingId> {
+        self.declared_in(self.scope, name)
+    }
+
+    pub(crate) fn declared_in(&self, scope: ScopeId, name: &str) -> Option<BindingId> {
+        self.latest.get(&(scope, self.file.name_id(name)?)).copied()
+    }
+
+    pub(crate) fn change(&mut self, binding: Option<BindingId>, change: impl FnOnce(&mut Binding)) {
+        if let Some(binding) = binding {
+            change(&mut self.file.bindings[binding as usize]);
+        }
+    }
+
+    pub(crate) fn set_role(&mut self, binding: Option<BindingId>, role: Role) {
+        self.change(binding, |it| it.role = role);
+    }
+
+    /// Reads a function in a scope of its own. `read` calls the methods below.
+    pub(crate) fn function(&mut self, read: impl FnOnce(&mut Self)) -> ExprId {
+        self.inside(ScopeKind::Block, |builder| {
+            builder
+                .functions
+                .push((Signature { scope: builder.scope, ..Signature::default() }, UNKNOWN));
+            read(builder);
+            let signature = builder.functions.pop().unwrap_or_default().0;
+            builder.add(Expr::Function(Box::new(signature)))
+        })
+    }
+
+    pub(crate) fn signature(&mut self, change: impl FnOnce(&mut Signature)) {
+        if let Some((signature, _)) = self.functions.last_mut() {
+            change(signature);
+        }
+    }
+
+    /// Adds a parameter, and returns its type: the declared one, or that which the function type `expected` gives it.
+    pub(crate) fn parameter(&mut self, declared: ExprId, expected: ExprId) -> ExprId {
+        let index = self.functions.last().map_or(0, |(it, _)| it.parameters.len());
+        let value = if declared == UNKNOWN { self.parameter_of(expected, index) } else { declared };
+        self.signature(|it| it.parameters.push(value));
+        value
+    }
+
+    pub(crate) fn declare_result(&mut self, result: ExprId) {
+        if let Some((signature, declared)) = self.functions.last_mut() {
+            (signature.result, *declared) = (result, result);
+        }
+    }
+
+    /// Sets the type that the context expects of returned values, which is not the function's result.
+    pub(crate) fn expect_result(&mut self, result: ExprId) {
+        if let Some((_, expected)) = self.functions.last_mut() {
+            *expected = result;
+        }
+    }
+
+    /// Returns the scope of the innermost function, or else the current one.
+    pub(crate) fn function_scope(&self) -> ScopeId {
+        self.functions.last().map_or(self.scope, |(signature, _)| signature.scope)
+    }
+
+    /// Reads a returned value. The first known one is the result of a function that declares none.
+    pub(crate) fn read_result<'t>(&mut self, node: impl MaybeNode<'t>) -> ExprId {
+        let value = self.read_as(node, self.functions.last().map_or(UNKNOWN, |it| it.1));
+        self.signature(|it| it.result = if it.result == UNKNOWN { value } else { it.result });
+        UNKNOWN
+    }
+
+    pub(crate) fn result_of(&self, function: ExprId) -> ExprId {
+        match self.file.expr(function) {
+            Expr::Function(signature) => signature.result,
+            _ => UNKNOWN,
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! Names, members, calls and the other expressions.
+
+use tree_sitter::Node;
+
+use super::{Builder, MAX_PARTS, MaybeNode};
+use crate::navigation::model::{Expr, ExprId, Key, Occurrence, Space, UNKNOWN};
+
+impl Builder<'_> {
+    pub(crate) fn add(&mut self, expr: Expr) -> ExprId {
+        self.file.exprs.push(expr);
+        (self.file.exprs.len() - 1) as ExprId
+    }
+
+    pub(crate) fn key(&mut self, name: &str, space: Space) -> Key {
+        Key { name: self.intern(name), space, arguments: None }
+    }
+
+    /// Records that the name in a node means `expr`.
+    pub(crate) fn occurs<'t>(&mut self, node: impl MaybeNode<'t>, expr: ExprId) -> ExprId {
+        if let (Some(node), text) = (node.into(), self.text(node))
+            && !text.is_empty()
+        {
+            let name = self.intern(text);
+            self.file.occurrences.push(Occurrence { start: node.start_byte() as u32, name, expr });
+        }
+        expr
+    }
+
+    /// Looks a name up in the current scope, without an occurrence.
+    pub(crate) fn lookup(&mut self, name: &str, space: Space, at: usize) -> ExprId {
+        let key = self.key(name, space);
+        self.add(Expr::Name { key, scope: self.scope, at: at as u32 })
+    }
+
+    pub(crate) fn name<'t>(&mut self, node: impl MaybeNode<'t>, space: Space) -> ExprId {
+        let Some(node) = node.into() else { return UNKNOWN };
+        let expr = self.lookup(self.text(node), space, node.start_byte());
+        self.occurs(node, expr)
+    }
+
+    /// Looks a member up, without an occurrence.
+    pub(crate) fn select(&mut self, of: ExprId, name: &str, space: Space) -> ExprId {
+        let key = self.key(name, space);
+        self.add(Expr::Member { of, key })
+    }
+
+    pub(crate) fn member<'t>(
+        &mut self,
+        of: ExprId,
+        name: impl MaybeNode<'t>,
+        space: Space,
+    ) -> ExprId {
+        let expr = self.select(of, self.text(name), space);
+        self.occurs(name, expr)
+    }
+
+    /// Reads `object.member` from two fields of a node.
+    pub(crate) fn access(
+        &mut self,
+        node: Node<'_>,
+        (object, member): (&str, &str),
+        space: Space,
+    ) -> ExprId {
+        let of = self.read_field(node, object);
+        self.member(of, node.field(member), space)
+    }
+
+    pub(crate) fn operator(&mut self, of: ExprId, operator: &str) -> ExprId {
+        if of == UNKNOWN { UNKNOWN } else { self.select(of, operator, Space::ANY) }
+    }
+
+    pub(crate) fn import(&mut self, path: &str) -> ExprId {
+        let path = self.intern(path);
+        self.add(Expr::Import(path))
+    }
+
+    pub(crate) fn package(&mut self, name: &str) -> ExprId {
+        let name = self.intern(name);
+        self.add(Expr::Package(name))
+    }
+
+    pub(crate) fn or(&mut self, first: ExprId, second: ExprId) -> ExprId {
+        match (first, second) {
+            (UNKNOWN, only) | (only, UNKNOWN) => only,
+            _ => self.add(Expr::Or(first, second)),
+        }
+    }
+
+    pub(crate) fn union(&mut self, mut parts: Vec<ExprId>) -> ExprId {
+        parts.retain(|&part| part != UNKNOWN);
+        match parts[..] {
+            [] => UNKNOWN,
+            [only] => only,
+            _ => self.add(Expr::Union(limited(&parts))),
+        }
+    }
+
+    pub(crate) fn tuple(&mut self, parts: &[ExprId]) -> ExprId {
+        self.add(Expr::Tuple(limited(parts)))
+    }
+
+    pub(crate) fn item(&mut self, of: ExprId, index: usize) -> ExprId {
+        self.add(Expr::Item { of, index: index as u32 })
+    }
+
+    pub(crate) fn apply(&mut self, generic: ExprId, arguments: &[ExprId]) -> ExprId {
+        self.add(Expr::Apply { generic, arguments: limited(arguments) })
+    }
+
+    pub(crate) fn builtin(&mut self, name: &'static str, arguments: &[ExprId]) -> ExprId {
+        let generic = self.add(Expr::Builtin(name));
+        self.apply(generic, arguments)
+    }
+
+    pub(crate) fn parameter_of(&mut self, callee: ExprId, index: usize) -> ExprId {
+        if callee == UNKNOWN {
+            UNKNOWN
+        } else {
+            self.add(Expr::Parameter { callee, index: index as u32 })
+        }
+    }
+
+    pub(crate) fn called(&mut self, callee: ExprId, arguments: &[ExprId]) -> ExprId {
+        self.add(Expr::Call { callee, arguments: limited(arguments) })
+    }
+
+    /// Reads the arguments of a call, each with the type that the callee expects.
+    pub(crate) fn call<'t>(&mut self, callee: ExprId, arguments: impl MaybeNode<'t>) -> ExprId {
+        let mut values = Vec::new();
+        for (index, argument) in arguments.parts().enumerate() {
+            let expected = self.parameter_of(callee, index);
+            values.push(self.read_as(argument, expected));
+        }
+        self.called(callee, &values)
+    }
+
+    /// Like [`Builder::call`], where the number of arguments tells functions of one name apart.
+    pub(crate) fn counted_call<'t>(
+        &mut self,
+        callee: ExprId,
+        arguments: impl MaybeNode<'t>,
+    ) -> ExprId {
+        self.count_arguments(callee, arguments.parts().count());
+        self.call(callee, arguments)
+    }
+
+    pub(crate) fn count_arguments(&mut self, callee: ExprId, count: usize) {
+        if let Expr::Name { key, .. } | Expr::Member { key, .. } =
+            &mut self.file.exprs[callee as usize]
+        {
+            key.arguments = u8::try_from(count).ok();
+        }
+    }
+}
+
+fn limited(parts: &[ExprId]) -> Box<[ExprId]> {
+    parts[..parts.len().min(MAX_PARTS)].into()
+}

@@ -1,0 +1,150 @@
+//! The interface through which a resolver finds and reads files.
+
+use std::sync::Arc;
+
+use super::ParsedFile;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct FileId {
+    /// The caller's number for one repository at one revision.
+    pub root: u32,
+    pub path: Arc<str>,
+}
+
+/// The files that a user may see. An implementation that can fail keeps its errors and reports them itself.
+pub trait Files {
+    /// Returns at most `search.limit` files, those nearest to `search.near` first.
+    fn find(&self, search: &Search<'_>) -> Vec<FileId>;
+
+    /// Returns `None` if the file is missing or cannot be parsed.
+    fn parsed(&self, file: &FileId) -> Option<Arc<ParsedFile>>;
+
+    /// Returns the name of a repository, such as `owner/name`.
+    fn repository(&self, root: u32) -> String;
+}
+
+/// Conditions that a file must all meet. Case matters.
+#[derive(Clone, Copy, Debug)]
+pub struct Search<'a> {
+    pub near: &'a FileId,
+    /// Search the other repositories instead of that of `near`.
+    pub everywhere: bool,
+    /// The name of one of the file's symbols.
+    pub defines: Option<&'a str>,
+    /// A whole word of the file.
+    pub mentions: Option<&'a str>,
+    pub paths: &'a Paths,
+    /// Without dots. Any file matches an empty list.
+    pub extensions: &'static [&'static str],
+    pub limit: usize,
+}
+
+/// A condition on paths. Folders have no slash at either end, and the top one is the empty string.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Paths {
+    Any,
+    Exact(Vec<String>),
+    /// Directly in this folder.
+    Folder(String),
+    /// In this folder, at any depth.
+    Under(String),
+    /// The last whole components are one of these.
+    Suffix(Vec<String>),
+    /// Directly in a folder with these last components.
+    FolderSuffix(String),
+}
+
+impl Search<'_> {
+    /// Returns a regular expression for `paths` and `extensions`, which is empty if every path matches.
+    #[must_use]
+    pub fn path_regex(&self) -> String {
+        let any_of = |paths: &[String]| {
+            let allowed = paths.iter().filter(|path| self.has_extension(path));
+            let escaped: Vec<_> = allowed.map(|path| regex::escape(path)).collect();
+            format!("(?:{})$", escaped.join("|"))
+        };
+        let inside = |folder: &str| regex::escape(&join(folder, ""));
+        let end = match self.extensions {
+            [] => "$".to_owned(),
+            extensions => {
+                let escaped: Vec<_> = extensions.iter().map(|it| regex::escape(it)).collect();
+                format!(r"\.(?:{})$", escaped.join("|"))
+            }
+        };
+        match self.paths {
+            Paths::Any if self.extensions.is_empty() => String::new(),
+            Paths::Any => end,
+            Paths::Exact(paths) => format!("^{}", any_of(paths)),
+            Paths::Suffix(paths) => format!("(?:^|/){}", any_of(paths)),
+            Paths::Folder(folder) => format!("^{}[^/]*{end}", inside(folder)),
+            Paths::Under(folder) => format!("^{}.*{end}", inside(folder)),
+            Paths::FolderSuffix(folder) => format!("(?:^|/){}[^/]*{end}", inside(folder)),
+        }
+    }
+
+    /// Whether [`Search::path_regex`] matches the path.
+    #[must_use]
+    pub fn matches_path(&self, path: &str) -> bool {
+        let matches = match self.paths {
+            Paths::Any => true,
+            Paths::Exact(paths) => paths.iter().any(|exact| exact == path),
+            Paths::Suffix(paths) => paths.iter().any(|end| before(path, end).is_some()),
+            Paths::Folder(wanted) => folder(path) == wanted,
+            Paths::Under(wanted) => path.starts_with(&join(wanted, "")),
+            Paths::FolderSuffix(end) => end.is_empty() || before(folder(path), end).is_some(),
+        };
+        matches && self.has_extension(path)
+    }
+
+    fn has_extension(&self, path: &str) -> bool {
+        self.extensions.is_empty() || self.extensions.contains(&extension(path))
+    }
+}
+
+/// Returns the number of steps up and down from one file's folder to another's.
+#[must_use]
+pub fn distance(from: &str, to: &str) -> usize {
+    let components = |path| folder(path).split('/').filter(|part| !part.is_empty());
+    let shared = components(from).zip(components(to)).take_while(|(a, b)| a == b).count();
+    components(from).count() + components(to).count() - 2 * shared
+}
+
+pub(super) fn folder(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(folder, _)| folder)
+}
+
+pub(super) fn last_component(path: &str) -> &str {
+    path.rsplit_once('/').map_or(path, |(_, name)| name)
+}
+
+pub(super) fn extension(path: &str) -> &str {
+    last_component(path).rsplit_once('.').map_or("", |(_, extension)| extension)
+}
+
+pub(super) fn join(folder: &str, rest: &str) -> String {
+    if folder.is_empty() { rest.to_owned() } else { format!("{folder}/{rest}") }
+}
+
+/// Returns the folder in front of the last components `end`, if the path has them.
+pub(super) fn before<'a>(path: &'a str, end: &str) -> Option<&'a str> {
+    let start = path.strip_suffix(end)?;
+    if start.is_empty() { Some(start) } else { start.strip_suffix('/') }
+}
+
+/// Returns the folders around a file, the innermost first.
+pub(super) fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(Some(folder(path)), |inner| (!inner.is_empty()).then(|| folder(inner)))
+}
+
+/// Applies a path with `.` and `..` to a folder. Returns `None` if it leaves the repository.
+pub(super) fn relative(folder: &str, path: &str) -> Option<String> {
+    let mut components = Vec::new();
+    for component in folder.split('/').chain(path.split('/')) {
+        match component {
+            "" | "." => {}
+            ".." => _ = components.pop()?,
+            name => components.push(name),
+        }
+    }
+    Some(components.join("/"))
+}

@@ -1,0 +1,342 @@
+//! C and C++. Macros are not expanded. Definitions in included headers are preferred to others of the same name.
+
+use tree_sitter::Node;
+
+use super::{DEFAULT, Members, Reach, Rules};
+use crate::SymbolKind::{Class, Enum, EnumMember, Function, Macro, Struct, Type, Union};
+use crate::navigation::builder::{Builder, MaybeNode};
+use crate::navigation::files::extension;
+use crate::navigation::model::{
+    BindingId, EXTERNAL, Expr, ExprId, INDEX, ITEM, ROOT, Role, ScopeKind, Space, UNKNOWN,
+};
+
+pub(super) static RULES: Rules = Rules {
+    grammars: &["C++", "C"],
+    extensions: &[
+        "c", "h", "cc", "cpp", "cxx", "hh", "hpp", "hxx", "inl", "ipp", "cu", "cuh", "m", "mm",
+    ],
+    read,
+    prelude: include_str!("../preludes/cpp.txt"),
+    members: Members::Implicit,
+    extensions_reach: Reach::Repository,
+    has_namespaces: true,
+    has_overloads: true,
+    // A `static` function in a header belongs to every file that includes it.
+    shares_private: |user, owner| {
+        user == owner || !matches!(extension(&owner.path), "c" | "cc" | "cpp" | "cxx")
+    },
+    ..DEFAULT
+};
+
+const TYPE: Space = Space::TYPE;
+const VALUE: Space = Space::VALUE;
+/// Limit on the headers of one file that are searched first.
+const MAX_INCLUDES: usize = 64;
+
+fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    match node.kind() {
+        "identifier" => name(b, None, Some(node), VALUE | TYPE),
+        "type_identifier" | "namespace_identifier" | "template_type" => {
+            name(b, None, Some(node), TYPE)
+        }
+        "qualified_identifier" | "template_function" => name(b, None, Some(node), VALUE | TYPE),
+        "this" => b.this(),
+        "primitive_type" | "sized_type_specifier" | "number_literal" | "string_literal" => EXTERNAL,
+        "field_expression" => {
+            let of = b.read_field(node, "argument");
+            name(b, Some(of), node.field("field"), VALUE)
+        }
+        "call_expression" => {
+            let callee = b.read_field(node, "function");
+            b.counted_call(callee, node.field("arguments"))
+        }
+        "parenthesized_expression"
+        | "pointer_expression"
+        | "conditional_expression"
+        | "trailing_return_type"
+        | "update_expression" => b.read_last(node),
+        "subscript_expression" => {
+            let of = b.read_each(node.parts()).first().copied().unwrap_or(UNKNOWN);
+            let element = b.operator(of, INDEX);
+            b.or(element, of)
+        }
+        "cast_expression"
+        | "new_expression"
+        | "type_descriptor"
+        | "compound_literal_expression" => {
+            let declared = b.read_field(node, "type");
+            for part in node.parts().filter(|it| Some(*it) != node.field("type")) {
+                b.read_as(part, declared);
+            }
+            declared
+        }
+        "initializer_list" => initializers(b, node),
+        "field_initializer" => {
+            let this = b.this();
+            b.member(this, node.part("field_identifier"), VALUE | TYPE);
+            b.read_parts(node)
+        }
+        "struct_specifier" | "class_specifier" | "union_specifier" | "enum_specifier" => {
+            specifier(b, node)
+        }
+        "lambda_expression" => {
+            b.read_field(node, "captures");
+            function(b, node.field("declarator"), UNKNOWN, Some(node))
+        }
+        "compound_statement" | "for_statement" | "if_statement" | "while_statement"
+        | "catch_clause" => {
+            b.read_block(node);
+            UNKNOWN
+        }
+        _ => {
+            statement(b, node);
+            UNKNOWN
+        }
+    }
+}
+
+fn statement(b: &mut Builder<'_>, node: Node<'_>) {
+    match node.kind() {
+        "preproc_include" if b.file.includes.len() < MAX_INCLUDES => {
+            let path = b.unquoted(node.field("path")).trim_start_matches(['.', '/']);
+            b.file.includes.push(path.to_owned());
+        }
+        "preproc_def" | "preproc_function_def" => {
+            b.within(ROOT, |b| b.define(node.field("name"), Some(Macro), VALUE | TYPE, UNKNOWN));
+        }
+        "declaration"
+        | "field_declaration"
+        | "function_definition"
+        | "type_definition"
+        | "parameter_declaration" => {
+            let declared = b.read_field(node, "type");
+            node.fields("declarator").for_each(|it| declare(b, node, it, declared));
+            b.read_each(node.fields("default_value").chain(node.part("bitfield_clause")));
+            // The members of an anonymous struct or union belong to the type around it.
+            if node.field("declarator").is_none() && node.field("type").field("name").is_none() {
+                b.current().bases.push(declared);
+            }
+        }
+        "for_range_loop" => b.inside(ScopeKind::Block, |b| {
+            let (declared, of) = (b.read_field(node, "type"), b.read_field(node, "right"));
+            let element = b.operator(of, ITEM);
+            let value = b.or(declared, element);
+            node.fields("declarator").for_each(|it| declare(b, node, it, value));
+            b.read_field(node, "body");
+        }),
+        "alias_declaration" => {
+            _ = b.define_generic(node.field("name"), (Type, TYPE), |b| {
+                template_parameters(b, node);
+                b.read_field(node, "type")
+            })
+        }
+        "namespace_definition" => b.within(b.scope, |b| {
+            b.enter_namespace(b.text(node.field("name")));
+            b.read_field(node, "body");
+        }),
+        "using_declaration" if node.has_token("namespace") => {
+            let namespace = b.package(&b.text(node.first()).replace("::", "."));
+            b.current().globs.push(namespace);
+        }
+        "using_declaration" => {
+            let value = b.read(node.first());
+            b.alias(b.text(node.first()).rsplit(':').next().unwrap_or_default(), value);
+        }
+        "template_parameter_list" | "friend_declaration" => {}
+        "return_statement" => _ = b.read_result(node.first()),
+        _ => _ = b.read_parts(node),
+    }
+}
+
+/// Reads a name with its qualifiers and template arguments, as a member of `of` if there is one.
+fn name(b: &mut Builder<'_>, of: Option<ExprId>, node: Option<Node<'_>>, space: Space) -> ExprId {
+    b.nested(|b| match (node.map_or("", |it| it.kind()), of) {
+        ("qualified_identifier", _) => {
+            let outer = node.field("scope").map(|scope| name(b, of, Some(scope), TYPE));
+            name(b, outer, node.field("name"), space)
+        }
+        ("template_type" | "template_function" | "template_method", _) => {
+            let is_cast = b.text(node.field("name")).ends_with("_cast");
+            let generic = name(b, of, node.field("name"), space);
+            let arguments = b.read_each(node.field("arguments").parts());
+            if is_cast {
+                arguments.first().copied().unwrap_or(UNKNOWN)
+            } else {
+                b.apply(generic, &arguments)
+            }
+        }
+        (kind, _) if !kind.ends_with("identifier") => b.read(node),
+        (_, Some(of)) => b.member(of, node, space),
+        (_, None) => b.name(node, space),
+    })
+}
+
+/// An array has the type of its elements, so a nested list has that of the list around it.
+fn initializers(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    let of = b.expected(node);
+    for part in node.parts() {
+        let field = part.fields("designator").fold(of, |of, designator| match designator.kind() {
+            "field_designator" => b.member(of, designator.first(), VALUE),
+            _ => {
+                b.read(designator);
+                of
+            }
+        });
+        b.read_as(
+            if part.is("initializer_pair") { part.field("value") } else { Some(part) },
+            field,
+        );
+    }
+    UNKNOWN
+}
+
+fn template_parameters(b: &mut Builder<'_>, node: Node<'_>) {
+    let template = node.prev_named_sibling().filter(|it| it.is("template_parameter_list"));
+    for parameter in template.parts() {
+        b.read(parameter.field("type").or_else(|| parameter.field("default_type")));
+        b.type_parameter(
+            parameter.field("declarator").or_else(|| parameter.part("type_identifier")),
+            UNKNOWN,
+        );
+    }
+}
+
+fn specifier(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    let (own, space) = (node.field("name"), TYPE | Space::TAG);
+    let Some(body) = node.field("body") else { return name(b, None, own, Space::TAG) };
+    let own = std::iter::successors(own, |it| it.field("name")).last();
+    let kind = match node.kind() {
+        "struct_specifier" => Struct,
+        "class_specifier" => Class,
+        "union_specifier" => Union,
+        _ => Enum,
+    };
+    let enumerators = |b: &mut Builder<'_>| {
+        for enumerator in body.parts() {
+            b.read_field(enumerator, "value");
+            b.define(
+                enumerator.field("name").filter(|_| enumerator.is("enumerator")),
+                Some(EnumMember),
+                VALUE,
+                EXTERNAL,
+            );
+        }
+    };
+    if kind == Enum && !node.has_token("class") && !node.has_token("struct") {
+        enumerators(b);
+        let outer = b.add(Expr::Object(b.scope));
+        b.define(own, Some(Enum), space, outer);
+        return EXTERNAL;
+    }
+    let head = |b: &mut Builder<'_>| {
+        template_parameters(b, node);
+        b.read_each(node.part("base_class_clause").parts().filter(|it| !it.is("access_specifier")))
+    };
+    b.define_type(own, (kind, space), head, |b| {
+        if kind == Enum { enumerators(b) } else { _ = b.read_parts(body) }
+    })
+}
+
+fn inner<'t>(declarator: &Node<'t>) -> Option<Node<'t>> {
+    let is_wrapper = declarator.kind().ends_with("declarator");
+    declarator.field("declarator").or_else(|| declarator.first()).filter(|_| is_wrapper)
+}
+
+/// Defines the name in one declarator of the declaration `node`.
+fn declare(b: &mut Builder<'_>, node: Node<'_>, declarator: Node<'_>, declared: ExprId) {
+    let layers: Vec<_> = std::iter::successors(Some(declarator), inner).collect();
+    let own = layers.last().copied().filter(|it| !it.is("parameter_list"));
+    let signature = layers.iter().rev().find(|it| it.is("function_declarator")).copied();
+    b.read_each(layers.iter().filter_map(|it| it.field("size")));
+    if signature.is_some() && signature.field("declarator") == own && !node.is("type_definition") {
+        return define_function(b, node, (own, signature), declared);
+    }
+    let initial = b.read_as(declarator.field("value"), declared);
+    let value = match signature {
+        Some(_) => function(b, signature, declared, None),
+        None if declared == UNKNOWN => initial,
+        None => declared,
+    };
+    if !own.is_some_and(|it| it.kind().ends_with("identifier")) || own.is("qualified_identifier") {
+        b.read(own);
+    } else if node.is("type_definition") {
+        b.define(own, Some(Type), TYPE, value);
+    } else {
+        let binding = b.variable(own, VALUE, value, declarator.start_byte());
+        set_storage(b, node, binding);
+    }
+}
+
+fn set_storage(b: &mut Builder<'_>, node: Node<'_>, binding: Option<BindingId>) {
+    let storage = b.text(node.part("storage_class_specifier"));
+    let is_private = storage == "static" && !b.is_in_type();
+    b.change(binding, |it| it.is_private = is_private);
+    b.set_role(
+        binding.filter(|_| storage == "extern" && node.field("body").is_none()),
+        Role::Declaration,
+    );
+}
+
+fn define_function(
+    b: &mut Builder<'_>,
+    node: Node<'_>,
+    (own, signature): (Option<Node<'_>>, Option<Node<'_>>),
+    result: ExprId,
+) {
+    b.within(b.scope, |b| {
+        let (mut own, mut class) = (own, None);
+        while own.is("qualified_identifier") {
+            class = own.field("scope").map(|scope| name(b, class, Some(scope), TYPE));
+            own = own.field("name");
+        }
+        if let Some(class) = class {
+            b.enter(ScopeKind::Extension(class));
+        }
+        let value = function(b, signature, result, Some(node));
+        let is_constructor = node.field("type").is_none() && b.is_in_type();
+        if is_constructor {
+            b.name(own.filter(|it| it.is("identifier")), TYPE);
+        } else if own.is_some_and(|it| it.kind().ends_with("identifier")) {
+            let binding = b.define(own, Some(Function), VALUE, value);
+            b.set_role(binding.filter(|_| node.field("body").is_none()), Role::Declaration);
+            set_storage(b, node, binding);
+        }
+    });
+}
+
+fn function(
+    b: &mut Builder<'_>,
+    signature: Option<Node<'_>>,
+    result: ExprId,
+    definition: Option<Node<'_>>,
+) -> ExprId {
+    b.function(|b| {
+        definition
+            .into_iter()
+            .filter(|it| it.is("function_definition"))
+            .for_each(|it| template_parameters(b, it));
+        let list = signature.field("parameters");
+        for parameter in list.parts() {
+            if b.text(parameter) == "void" || parameter.is("variadic_parameter") {
+                continue;
+            }
+            let declared = b.read_field(parameter, "type");
+            b.parameter(declared, UNKNOWN);
+            parameter
+                .fields("declarator")
+                .for_each(|it| b.nested(|b| declare(b, parameter, it, declared)));
+            b.read_field(parameter, "default_value");
+            b.signature(|it| {
+                it.optional += usize::from(parameter.is("optional_parameter_declaration"))
+            });
+        }
+        let is_variadic =
+            list.has_token("...") || list.parts().any(|it| it.kind().starts_with("variadic"));
+        b.signature(|it| it.is_variadic = is_variadic);
+        let trailing = b.read(signature.part("trailing_return_type"));
+        let result = b.or(trailing, result);
+        b.declare_result(result);
+        b.read(definition.part("field_initializer_list"));
+        b.read_field(definition, "body");
+    })
+}

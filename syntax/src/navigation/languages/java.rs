@@ -1,0 +1,238 @@
+//! Java.
+
+use tree_sitter::Node;
+
+use super::{DEFAULT, Members, Rules};
+use crate::SymbolKind::{Class, Enum, EnumMember, Interface, Method};
+use crate::navigation::builder::{Builder, MaybeNode};
+use crate::navigation::model::{EXTERNAL, ExprId, INDEX, ITEM, ScopeKind, Space, UNKNOWN};
+
+pub(super) static RULES: Rules = Rules {
+    grammars: &["Java"],
+    extensions: super::JVM_EXTENSIONS,
+    read,
+    prelude: include_str!("../preludes/java.txt"),
+    members: Members::Implicit,
+    has_namespaces: true,
+    has_overloads: true,
+    ..DEFAULT
+};
+
+const TYPE: Space = Space::TYPE;
+const VALUE: Space = Space::VALUE;
+
+fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    match node.kind() {
+        "identifier" => b.name(node, VALUE | TYPE),
+        "type_identifier" if b.text(node) == "var" => UNKNOWN,
+        "type_identifier" => b.name(node, TYPE),
+        "this" => b.this(),
+        "super" => b.base(),
+        "string_literal"
+        | "integral_type"
+        | "boolean_type"
+        | "floating_point_type"
+        | "decimal_integer_literal" => EXTERNAL,
+        "field_access" if node.field("field").is("this") => b.read_field(node, "object"),
+        "field_access" => b.access(node, ("object", "field"), VALUE | TYPE),
+        "scoped_type_identifier" | "scoped_identifier" | "method_reference" => {
+            let of = b.read(node.first());
+            let name = node.parts().skip(1).last();
+            b.member(of, name, if node.is("method_reference") { Space::CALL } else { TYPE })
+        }
+        "method_invocation" => {
+            b.read_field(node, "type_arguments");
+            let callee = match node.field("object") {
+                Some(_) => b.access(node, ("object", "name"), Space::CALL),
+                None => b.name(node.field("name"), Space::CALL),
+            };
+            b.counted_call(callee, node.field("arguments"))
+        }
+        "object_creation_expression" => {
+            let class = b.read_field(node, "type");
+            b.read_field(node, "arguments");
+            node.part("class_body")
+                .map_or(class, |body| b.object(vec![class], |b| _ = b.read_parts(body)))
+        }
+        "generic_type" => {
+            let generic = b.read(node.first());
+            let arguments = b.read_each(node.part("type_arguments").parts());
+            b.apply(generic, &arguments)
+        }
+        "array_type" | "array_creation_expression" => {
+            let element = b.read_each(node.parts()).first().copied().unwrap_or(UNKNOWN);
+            b.builtin("List", &[element])
+        }
+        "array_access" => {
+            b.read_field(node, "index");
+            let of = b.read_field(node, "array");
+            b.operator(of, INDEX)
+        }
+        "cast_expression" => {
+            b.read_field(node, "value");
+            b.read_field(node, "type")
+        }
+        "parenthesized_expression"
+        | "wildcard"
+        | "annotated_type"
+        | "ternary_expression"
+        | "catch_type"
+        | "type_bound" => b.read_last(node),
+        "lambda_expression" => function(b, node),
+        "block"
+        | "for_statement"
+        | "catch_clause"
+        | "try_with_resources_statement"
+        | "switch_block"
+        | "switch_rule" => b.read_block(node),
+        _ => {
+            declaration(b, node);
+            UNKNOWN
+        }
+    }
+}
+
+fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
+    let name = node.field("name");
+    match node.kind() {
+        "package_declaration" => b.share(b.text(node.parts().last())),
+        "import_declaration" => import(b, node),
+        "class_declaration"
+        | "record_declaration"
+        | "interface_declaration"
+        | "enum_declaration"
+        | "annotation_type_declaration" => class(b, node),
+        "method_declaration" | "annotation_type_element_declaration" => {
+            let value = function(b, node);
+            b.define(name, Some(Method), Space::CALL, value);
+        }
+        "constructor_declaration" | "compact_constructor_declaration" => {
+            b.name(name, TYPE);
+            function(b, node);
+        }
+        "enum_constant" => {
+            let this = b.this();
+            b.define(name, Some(EnumMember), VALUE, this);
+            b.read_field(node, "arguments");
+            b.object(vec![this], |b| _ = b.read_field(node, "body"));
+        }
+        "field_declaration" | "constant_declaration" | "local_variable_declaration" => {
+            b.read(node.part("modifiers"));
+            let declared = b.read_field(node, "type");
+            node.fields("declarator").for_each(|it| variable(b, it, declared));
+        }
+        "resource" if name.is_some() => {
+            let declared = b.read_field(node, "type");
+            variable(b, node, declared);
+        }
+        "catch_formal_parameter" | "type_pattern" | "record_pattern_component" => {
+            let declared = b.read(node.parts().find(|it| !it.is("modifiers")));
+            b.variable(node.part("identifier"), VALUE, declared, node.start_byte());
+        }
+        "instanceof_expression" => {
+            b.read_rest(node, &[name, node.field("right")]);
+            let declared = b.read_field(node, "right");
+            b.variable(name, VALUE, declared, node.start_byte());
+        }
+        "enhanced_for_statement" => b.inside(ScopeKind::Block, |b| {
+            let (declared, of) = (b.read_field(node, "type"), b.read_field(node, "value"));
+            let element = b.operator(of, ITEM);
+            let value = b.or(declared, element);
+            b.variable(name, VALUE, value, node.field("body").map_or(0, |it| it.start_byte()));
+            b.read_field(node, "body");
+        }),
+        // A label can be a constant of the enum that is switched on, which stays a guess.
+        "switch_label" if node.first().is("identifier") => {
+            for label in node.parts() {
+                let (visible, constant) = (
+                    b.lookup(b.text(label), VALUE, label.start_byte()),
+                    b.select(UNKNOWN, b.text(label), VALUE),
+                );
+                let either = b.or(constant, visible);
+                b.occurs(label, either);
+            }
+        }
+        "return_statement" => _ = b.read_result(node.first()),
+        _ => _ = b.read_parts(node),
+    }
+}
+
+fn import(b: &mut Builder<'_>, node: Node<'_>) {
+    let names = std::iter::successors(node.first(), |it| it.field("scope"));
+    let mut names: Vec<_> = names.map(|it| it.field("name").unwrap_or(it)).collect();
+    names.reverse();
+    b.import_path(&names, node.part("asterisk").is_some(), None);
+}
+
+fn variable(b: &mut Builder<'_>, node: Node<'_>, declared: ExprId) {
+    let value = b.read_as(node.field("value"), declared);
+    b.variable(
+        node.field("name"),
+        VALUE,
+        if declared == UNKNOWN { value } else { declared },
+        node.start_byte(),
+    );
+}
+
+fn type_parameters(b: &mut Builder<'_>, node: Node<'_>) {
+    for parameter in node.field("type_parameters").parts() {
+        let bound = b.read(parameter.part("type_bound"));
+        b.type_parameter(parameter.part("type_identifier"), bound);
+    }
+}
+
+fn class(b: &mut Builder<'_>, node: Node<'_>) {
+    let kind = match node.kind() {
+        "enum_declaration" => Enum,
+        "class_declaration" | "record_declaration" => Class,
+        _ => Interface,
+    };
+    let head = |b: &mut Builder<'_>| {
+        b.read(node.part("modifiers"));
+        b.read_field(node, "permits");
+        type_parameters(b, node);
+        let interfaces = node.field("interfaces").or_else(|| node.part("extends_interfaces"));
+        b.read_each(node.field("superclass").parts().chain(interfaces.first().parts()))
+    };
+    b.define_type(node.field("name"), (kind, TYPE), head, |b| {
+        for component in node.field("parameters").parts() {
+            let declared = b.read_field(component, "type");
+            b.variable(component.field("name"), VALUE | Space::CALL, declared, 0);
+        }
+        b.read_field(node, "body");
+    });
+}
+
+fn function(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    let expected = b.expected(node);
+    b.function(|b| {
+        b.read(node.part("modifiers"));
+        b.read(node.part("throws"));
+        type_parameters(b, node);
+        let list = node.field("parameters");
+        for parameter in list.parts().chain(list.filter(|it| it.is("identifier"))) {
+            b.read(parameter.part("modifiers"));
+            let spread = parameter.part("variable_declarator");
+            let mut declared = b.read(spread.map_or(parameter.field("type"), |_| {
+                parameter.parts().find(|it| !it.is("modifiers"))
+            }));
+            if spread.is_some() {
+                declared = b.builtin("List", &[declared]);
+                b.signature(|it| it.is_variadic = true);
+            }
+            let value = b.parameter(declared, expected);
+            b.variable(
+                spread.unwrap_or(parameter).field("name").unwrap_or(parameter),
+                VALUE,
+                value,
+                0,
+            );
+        }
+        let result = b.read_field(node, "type");
+        b.declare_result(result);
+        match node.field("body") {
+            Some(body) if body.is("block") => b.read_parts(body),
+            body => b.read_result(body),
+        };
+    })
+}

@@ -1,0 +1,142 @@
+//! The languages whose scopes and types are known, one file each.
+
+mod c;
+mod c_sharp;
+mod go;
+mod java;
+mod kotlin;
+mod php;
+mod python;
+mod ruby;
+mod rust;
+mod typescript;
+
+use std::sync::{Arc, LazyLock, OnceLock};
+
+use regex::bytes::Regex;
+use tree_sitter::Node;
+
+use super::builder::Builder;
+use super::files::FileId;
+use super::model::{ExprId, ParsedFile};
+use super::resolver::{FileNo, Meaning, Query, Resolver, Value};
+use crate::languages::Language;
+
+const ALL: &[&Rules] = &[
+    &c::RULES,
+    &c_sharp::RULES,
+    &go::RULES,
+    &java::RULES,
+    &kotlin::RULES,
+    &php::RULES,
+    &python::RULES,
+    &ruby::RULES,
+    &rust::RULES,
+    &typescript::RULES,
+];
+
+const JVM_EXTENSIONS: &[&str] = &["java", "kt", "kts"];
+
+pub(crate) struct Rules {
+    /// Main languages of the grammars that it reads. The prelude is in the first.
+    pub(crate) grammars: &'static [&'static str],
+    /// Of the files in which definitions are searched.
+    pub(crate) extensions: &'static [&'static str],
+    /// Records the scopes, bindings and names in a node, and returns its expression.
+    pub(crate) read: fn(&mut Builder<'_>, Node<'_>) -> ExprId,
+    pub(crate) prelude: &'static str,
+    pub(crate) members: Members,
+    /// Where blocks can be that add members to a type.
+    pub(crate) extensions_reach: Reach,
+    /// The member that a call of a type runs.
+    pub(crate) constructor: Option<&'static str>,
+    /// Whether files share their top-level names, by namespace.
+    pub(crate) has_namespaces: bool,
+    /// Whether a module hides the names around it.
+    pub(crate) has_closed_modules: bool,
+    /// Whether functions of one name in one scope are different functions.
+    pub(crate) has_overloads: bool,
+    /// Whether external code hardly ever returns the types that it is given.
+    pub(crate) is_external_closed: bool,
+    /// Whether the first file sees the private names of the second.
+    pub(crate) shares_private: fn(&FileId, &FileId) -> bool,
+    /// Finds the file of an imported module. Without one, the module is a package.
+    pub(crate) import: fn(&mut Resolver<'_>, FileNo, &str) -> Option<FileNo>,
+    pub(crate) package_member: fn(&mut Resolver<'_>, FileNo, &str, Query<'_>) -> Meaning,
+    /// Looks for a name that no scope of its file has.
+    pub(crate) global: fn(&mut Resolver<'_>, FileNo, Query<'_>) -> Meaning,
+    /// Looks for a member that neither a type nor its bases have.
+    pub(crate) inherited: Option<fn(&mut Resolver<'_>, &Value, Query<'_>) -> Meaning>,
+}
+
+/// Where a type's members are visible without a receiver.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Members {
+    Nowhere,
+    /// In its body, but not in its methods.
+    InBody,
+    Implicit,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Reach {
+    Nowhere,
+    Folder,
+    Repository,
+}
+
+const DEFAULT: Rules = Rules {
+    grammars: &[],
+    extensions: &[],
+    read: |builder, node| builder.read_parts(node),
+    prelude: "",
+    members: Members::Nowhere,
+    extensions_reach: Reach::Nowhere,
+    constructor: None,
+    has_namespaces: false,
+    has_closed_modules: false,
+    has_overloads: false,
+    is_external_closed: false,
+    shares_private: |a, b| a == b,
+    import: |_, _, _| None,
+    package_member: |resolver, from, name, query| {
+        resolver.in_namespace(from, name, query, true).found_or(|| Meaning::External)
+    },
+    global: |_, _, _| Meaning::External,
+    inherited: None,
+};
+
+/// For every other language.
+pub(super) static OTHER: Rules =
+    Rules { members: Members::Implicit, global: |_, _, _| Meaning::Unknown, ..DEFAULT };
+
+pub(super) fn for_grammar(name: &str) -> Option<&'static Rules> {
+    ALL.iter().copied().find(|rules| rules.grammars.contains(&name))
+}
+
+impl Rules {
+    pub(super) fn parsed_prelude(&self) -> Option<Arc<ParsedFile>> {
+        static PARSED: [OnceLock<Option<Arc<ParsedFile>>>; ALL.len()] =
+            [const { OnceLock::new() }; ALL.len()];
+        let index = ALL.iter().position(|rules| std::ptr::eq(*rules, self))?;
+        let parse = || {
+            let language = Language::from_name(self.grammars.first()?)?;
+            ParsedFile::parse(language, self.prelude.as_bytes()).ok().map(Arc::new)
+        };
+        PARSED[index].get_or_init(parse).clone()
+    }
+}
+
+/// Returns the name that a `go.mod`, `Cargo.toml` or `package.json` gives its package.
+pub(super) fn manifest_name(language: Language, content: &[u8]) -> Option<String> {
+    static PATTERNS: LazyLock<[(&str, Option<Regex>); 3]> = LazyLock::new(|| {
+        [
+            ("Go Module", r#"(?m-u)^module\s+"?([^\s"]+)"#),
+            ("TOML", r#"(?m-u)^\[package\]\s*\n(?:(?:[^\[\n].*)?\n)*?name\s*=\s*"([^"]+)""#),
+            ("JSON", r#"(?-u)\A[^{]*\{[^{]*?"name"\s*:\s*"([^"]+)""#),
+        ]
+        .map(|(language, pattern)| (language, Regex::new(pattern).ok()))
+    });
+    let (_, pattern) = PATTERNS.iter().find(|(name, _)| *name == language.name())?;
+    String::from_utf8(pattern.as_ref()?.captures(content)?.get(1)?.as_bytes().to_vec()).ok()
+}

@@ -1,0 +1,403 @@
+//! Python. A variable is defined by its first assignment, and a field by the first one to `self.name`.
+
+use tree_sitter::Node;
+
+use super::{DEFAULT, Members, Rules};
+use crate::SymbolKind::{Class, Function};
+use crate::navigation::builder::{Builder, MaybeNode};
+use crate::navigation::files::{FileId, Paths, ancestors, before, join, last_component};
+use crate::navigation::model::{
+    EXTERNAL, ExprId, INDEX, ITEM, ROOT, Role, ScopeKind, Space, UNKNOWN,
+};
+use crate::navigation::resolver::{FileNo, Meaning, Query, Resolver, Wanted};
+
+pub(super) static RULES: Rules = Rules {
+    grammars: &["Python"],
+    extensions: &["py", "pyi", "bzl"],
+    read,
+    prelude: include_str!("../preludes/python.txt"),
+    members: Members::InBody,
+    constructor: Some("__init__"),
+    import,
+    package_member,
+    ..DEFAULT
+};
+
+const ANY: Space = Space::ANY;
+const PACKAGE_FILE: &str = "__init__.py";
+
+fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) -> Option<FileNo> {
+    let name = module.trim_start_matches('.');
+    let path = name.replace('.', "/");
+    let files_of =
+        |path: &str| vec![join(path, PACKAGE_FILE), format!("{path}.py"), format!("{path}.pyi")];
+    let own = resolver.id(from).path.clone();
+    if let Some(levels) = (module.len() - name.len()).checked_sub(1) {
+        let package = ancestors(&own).nth(levels)?;
+        return resolver.first_of(from, files_of(join(package, &path).trim_end_matches('/')));
+    }
+    let ends = files_of(&path);
+    let paths = Paths::Suffix(ends.clone());
+    [false, true].into_iter().find_map(|everywhere| {
+        resolver.find(from, Wanted { everywhere, ..Wanted::at(&paths) }).iter().find_map(
+            |id: &FileId| {
+                let top = ends.iter().find_map(|end| before(&id.path, end))?;
+                let is_usual = matches!(last_component(top), "" | "src" | "lib" | "Lib" | "python");
+                let is_near = !everywhere
+                    && (name.contains('.')
+                        || id.path.ends_with(PACKAGE_FILE)
+                        || own.starts_with(top));
+                let file = resolver.load(Some(id).filter(|_| is_usual || is_near)?)?;
+                // A module inside a package is not imported by its name alone.
+                resolver.first_of(file, vec![join(top, PACKAGE_FILE)]).is_none().then_some(file)
+            },
+        )
+    })
+}
+
+/// Finds a module in a package. The empty package is that of the file itself.
+fn package_member(
+    resolver: &mut Resolver<'_>,
+    from: FileNo,
+    package: &str,
+    query: Query<'_>,
+) -> Meaning {
+    if package.is_empty() && last_component(&resolver.id(from).path) != PACKAGE_FILE {
+        return Meaning::Absent;
+    }
+    let module = format!("{}.{}", package.strip_suffix('.').unwrap_or(package), query.name);
+    let missing = if package.is_empty() { Meaning::Absent } else { Meaning::External };
+    import(resolver, from, &module).map_or(missing, Meaning::file)
+}
+
+fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    match node.kind() {
+        "identifier" => b.name(node, ANY),
+        "attribute" => b.access(node, ("object", "attribute"), ANY),
+        "member_type" => {
+            let of = b.read(node.first());
+            b.member(of, node.part("identifier"), ANY)
+        }
+        "call" => call(b, node),
+        "string" | "concatenated_string" | "integer" | "true" | "false" => {
+            b.read_parts(node);
+            EXTERNAL
+        }
+        "type" => annotation(b, Some(node)),
+        "parenthesized_expression" | "await" => b.read_last(node),
+        "subscript" => {
+            let of = b.read_each(node.parts()).first().copied().unwrap_or(UNKNOWN);
+            if node.part("slice").is_some() { of } else { b.operator(of, INDEX) }
+        }
+        "tuple" | "expression_list" => {
+            let parts = b.read_each(node.parts());
+            b.tuple(&parts)
+        }
+        "list" | "set" => {
+            let element = b.read_last(node);
+            b.builtin("list", &[element])
+        }
+        "dictionary" => {
+            b.read_parts(node);
+            b.builtin("dict", &[])
+        }
+        "boolean_operator" | "conditional_expression" => {
+            let parts = b.read_each(node.parts());
+            b.union(parts.first().into_iter().chain(parts.last()).copied().collect())
+        }
+        "list_comprehension"
+        | "set_comprehension"
+        | "generator_expression"
+        | "dictionary_comprehension" => {
+            let element =
+                b.inside(ScopeKind::Block, |b| b.read_each(node.parts()).first().copied());
+            let container = if node.is("dictionary_comprehension") { "dict" } else { "list" };
+            b.builtin(container, &[element.unwrap_or(UNKNOWN)])
+        }
+        "assignment" | "named_expression" => {
+            let declared = annotation(b, node.field("type"));
+            let value = b.read(node.field("right").or_else(|| node.field("value")));
+            let is_alias = b.text(node.field("type")).ends_with("TypeAlias");
+            let value = if is_alias { value } else { b.or(declared, value) };
+            assign(b, node.field("left").or_else(|| node.field("name")), value);
+            value
+        }
+        "lambda" => function(b, node, None),
+        _ => {
+            statement(b, node);
+            UNKNOWN
+        }
+    }
+}
+
+fn statement(b: &mut Builder<'_>, node: Node<'_>) {
+    match node.kind() {
+        "module" => {
+            let package = b.package("");
+            b.current().bases.push(package);
+            b.read_parts(node);
+        }
+        "function_definition" => define_function(b, node, &[]),
+        "decorated_definition" => {
+            let decorators: Vec<_> = node.parts().filter(|it| it.is("decorator")).collect();
+            b.read_each(decorators.iter().copied());
+            let names: Vec<_> = decorators.iter().map(|it| b.text(it.first())).collect();
+            match node.field("definition") {
+                Some(inner) if inner.is("function_definition") => define_function(b, inner, &names),
+                inner => _ = b.read(inner),
+            }
+        }
+        "class_definition" => {
+            b.define_type(
+                node.field("name"),
+                (Class, ANY),
+                |b| bases(b, node),
+                |b| _ = b.read_field(node, "body"),
+            );
+        }
+        "for_statement" | "for_in_clause" => {
+            let of = b.read_field(node, "right");
+            let element = b.operator(of, ITEM);
+            assign(b, node.field("left"), element);
+            b.read_rest(node, &[node.field("left"), node.field("right")]);
+        }
+        "as_pattern" => {
+            let value = b.read(node.first());
+            let enter = b.select(value, "__enter__", ANY);
+            let entered = b.called(enter, &[]);
+            let value = b.or(entered, value);
+            assign(b, node.field("alias").first().or_else(|| node.parts().nth(1)), value);
+        }
+        "keyword_argument" => {
+            let callee = b.expected(node);
+            b.member(callee, node.field("name"), Space::KEYWORD);
+            b.read_field(node, "value");
+        }
+        "return_statement" => _ = b.read_result(node.first()),
+        "global_statement" | "nonlocal_statement" => {
+            let outer = b
+                .file
+                .scope(b.scope)
+                .parent
+                .filter(|_| node.is("nonlocal_statement"))
+                .unwrap_or(ROOT);
+            for name in node.parts() {
+                let value = b.within(outer, |b| b.name(name, ANY));
+                b.alias(b.text(name), value);
+            }
+        }
+        "import_statement" | "import_from_statement" => imports(b, node),
+        _ => _ = b.read_parts(node),
+    }
+}
+
+/// Reads the names of a dotted module, each of which means the module up to it.
+fn module(b: &mut Builder<'_>, node: Option<Node<'_>>) -> ExprId {
+    let start = node.map_or(0, |it| it.start_byte());
+    for name in node.part("dotted_name").or(node).parts().filter(|it| it.is("identifier")) {
+        let module = b.import(b.text_at(start..name.end_byte()));
+        b.occurs(name, module);
+    }
+    b.import(b.text(node))
+}
+
+fn imports(b: &mut Builder<'_>, node: Node<'_>) {
+    let source = node.field("module_name").map(|name| module(b, Some(name)));
+    if node.part("wildcard_import").is_some() {
+        b.current().globs.extend(source);
+    }
+    for imported in node.fields("name") {
+        let name = imported.field("name").or(Some(imported));
+        let value = match source {
+            Some(source) => b.member(source, name.first(), ANY),
+            None => module(b, name),
+        };
+        match imported.field("alias") {
+            Some(alias) => b.import_as(alias, value),
+            None => {
+                let top = b.text(name.first());
+                let value = if source.is_some() { value } else { b.import(top) };
+                b.alias(top, value);
+            }
+        }
+    }
+}
+
+fn assign(b: &mut Builder<'_>, target: Option<Node<'_>>, value: ExprId) {
+    let Some(node) = target else { return };
+    b.nested(|b| match node.kind() {
+        "identifier" => b.assign(node, ANY, value),
+        "attribute" if b.text(node.field("object")) == "self" && b.enclosing_type().is_some() => {
+            b.read_field(node, "object");
+            b.assign_field(node.field("attribute"), ANY, value);
+        }
+        "pattern_list" | "tuple_pattern" | "list_pattern" | "tuple" | "list" => {
+            for (index, part) in node.parts().enumerate() {
+                let item = b.item(value, index);
+                assign(b, Some(part), item);
+            }
+        }
+        "list_splat_pattern" => assign(b, node.first(), UNKNOWN),
+        _ => _ = b.read(node),
+    });
+}
+
+fn annotation(b: &mut Builder<'_>, node: Option<Node<'_>>) -> ExprId {
+    let Some(node) = node else { return UNKNOWN };
+    b.nested(|b| match node.kind() {
+        "type" => annotation(b, node.first()),
+        "string" => quoted_type(b, node),
+        "union_type" | "binary_operator" => {
+            let parts = node.parts().map(|part| annotation(b, Some(part))).collect();
+            b.union(parts)
+        }
+        "list" => {
+            let parts: Vec<_> = node.parts().map(|part| annotation(b, Some(part))).collect();
+            b.tuple(&parts)
+        }
+        "generic_type" | "subscript" => {
+            let generic = b.read(node.first());
+            let list = node.part("type_parameter");
+            let arguments = list.parts().chain(node.fields("subscript"));
+            let arguments: Vec<_> = arguments.map(|it| annotation(b, Some(it))).collect();
+            match b.text(node.first()).rsplit('.').next().unwrap_or_default() {
+                "Optional" | "Union" => b.union(arguments),
+                "type" | "Type" | "ClassVar" | "Final" | "Annotated" | "Awaitable" => {
+                    arguments.first().copied().unwrap_or(UNKNOWN)
+                }
+                "tuple" | "Tuple" if arguments.last() == Some(&UNKNOWN) => {
+                    b.builtin("list", &arguments)
+                }
+                "tuple" | "Tuple" => b.tuple(&arguments),
+                "Callable" => b.function(|b| {
+                    b.signature(|it| {
+                        (it.is_variadic, it.result) =
+                            (true, arguments.last().copied().unwrap_or(UNKNOWN))
+                    })
+                }),
+                _ => b.apply(generic, &arguments),
+            }
+        }
+        _ => {
+            let value = b.read(node);
+            if b.text(node).rsplit('.').next() == Some("Self") { b.this() } else { value }
+        }
+    })
+}
+
+/// Reads a type in quotes, if it is only a name.
+fn quoted_type(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    let content = node.part("string_content");
+    let is_name = b.text(content).chars().all(|it| it.is_alphanumeric() || it == '_');
+    if is_name && b.text(content).starts_with(char::is_uppercase) {
+        b.name(content, ANY)
+    } else {
+        UNKNOWN
+    }
+}
+
+fn call(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
+    let (function, list) = (node.field("function"), node.field("arguments"));
+    let callee = b.read(function);
+    if !list.is("argument_list") {
+        let generator = b.read(list);
+        return b.called(callee, &[generator]);
+    }
+    let name = b.text(function).rsplit('.').next().unwrap_or_default();
+    let mut arguments = Vec::new();
+    for (index, argument) in list.parts().enumerate() {
+        let expected =
+            if argument.is("keyword_argument") { callee } else { b.parameter_of(callee, index) };
+        arguments.push(match (name, index) {
+            ("cast", 0) => annotation(b, Some(argument)),
+            _ => b.read_as(argument, expected),
+        });
+    }
+    if list.part("list_splat").or_else(|| list.part("dictionary_splat")).is_none() {
+        b.count_arguments(callee, arguments.len());
+    }
+    match name {
+        "super" => b.base(),
+        "cast" => arguments.first().copied().unwrap_or(UNKNOWN),
+        "TypeVar" | "getattr" => UNKNOWN,
+        _ => b.called(callee, &arguments),
+    }
+}
+
+fn bases(b: &mut Builder<'_>, node: Node<'_>) -> Vec<ExprId> {
+    type_parameters(b, node);
+    let bases = node
+        .field("superclasses")
+        .parts()
+        .map(|it| (b.text(it.field("value").unwrap_or(it)).to_owned(), it));
+    let bases: Vec<_> = bases.collect();
+    // These have no members of interest, and would make every missing member look external.
+    let is_marker = |name: &str| {
+        matches!(
+            name.rsplit('.').next(),
+            Some("object" | "Generic" | "Protocol" | "ABC" | "ABCMeta")
+        )
+    };
+    let read = bases.iter().map(|(name, base)| {
+        (annotation(b, Some(*base)), is_marker(name) || base.is("keyword_argument"))
+    });
+    read.filter(|(_, is_marker)| !is_marker).map(|(base, _)| base).collect()
+}
+
+fn type_parameters(b: &mut Builder<'_>, node: Node<'_>) {
+    for parameter in node.field("type_parameters").parts() {
+        let name = std::iter::successors(Some(parameter), |it| it.first()).last();
+        let bound = annotation(b, parameter.part("constrained_type").parts().nth(1));
+        b.type_parameter(name, bound);
+    }
+}
+
+fn define_function(b: &mut Builder<'_>, node: Node<'_>, decorators: &[&str]) {
+    let receiver = (b.is_in_type() && !decorators.contains(&"staticmethod")).then(|| b.this());
+    let function = function(b, node, receiver);
+    let is_property =
+        decorators.iter().any(|it| it.ends_with("property") || it.ends_with(".setter"));
+    let value = if is_property { b.result_of(function) } else { function };
+    let binding = b.define(node.field("name"), Some(Function), ANY, value);
+    if decorators.iter().any(|it| it.ends_with("overload")) {
+        b.set_role(binding, Role::Declaration);
+    }
+}
+
+fn function(b: &mut Builder<'_>, node: Node<'_>, mut receiver: Option<ExprId>) -> ExprId {
+    let (expected, outer) = (b.expected(node), b.scope);
+    b.function(|b| {
+        type_parameters(b, node);
+        let outer = if node.field("type_parameters").is_some() { b.scope } else { outer };
+        for parameter in
+            node.field("parameters").parts().filter(|it| !it.kind().ends_with("separator"))
+        {
+            let (declared, default) = b.within(outer, |b| {
+                (annotation(b, parameter.field("type")), b.read_field(parameter, "value"))
+            });
+            let inner = parameter
+                .field("name")
+                .or_else(|| parameter.first().filter(|_| parameter.is("typed_parameter")))
+                .unwrap_or(parameter);
+            if inner.kind().ends_with("splat_pattern") {
+                b.signature(|it| it.is_variadic = true);
+                let value = if inner.is("list_splat_pattern") {
+                    b.builtin("list", &[declared])
+                } else {
+                    b.builtin("dict", &[EXTERNAL, declared])
+                };
+                b.variable(inner.first(), ANY, value, 0);
+            } else if let Some(this) = receiver.take() {
+                b.variable(inner, ANY, this, 0);
+            } else {
+                let declared = if parameter.field("type").is_some() { declared } else { default };
+                let value = b.parameter(declared, expected);
+                b.signature(|it| it.optional += usize::from(parameter.field("value").is_some()));
+                b.variable(inner, ANY | Space::KEYWORD, value, 0);
+            }
+        }
+        let result = b.within(outer, |b| annotation(b, node.field("return_type")));
+        b.declare_result(result);
+        b.read_result(node.field("body"));
+    })
+}

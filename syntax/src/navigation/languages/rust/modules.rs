@@ -1,0 +1,149 @@
+//! Rust: modules, `use` declarations and crates. A module's file follows from its name; `#[path]` is not read.
+
+use tree_sitter::Node;
+
+use super::{TYPE, path, segment};
+use crate::SymbolKind;
+use crate::navigation::builder::{Builder, MaybeNode};
+use crate::navigation::files::{Paths, ancestors, folder, join, last_component};
+use crate::navigation::model::{Expr, ExprId, ROOT, ScopeId, ScopeKind, Space, UNKNOWN};
+use crate::navigation::resolver::{FileNo, Meaning, Query, Resolver, Wanted};
+
+const CRATE_ROOTS: [&str; 2] = ["lib.rs", "main.rs"];
+/// Lower-case names that begin paths and are no indexed crates.
+const STANDARD: &[&str] = &[
+    "alloc", "bool", "char", "core", "f32", "f64", "i8", "i16", "i32", "i64", "i128", "isize",
+    "std", "str", "u8", "u16", "u32", "u64", "u128", "usize",
+];
+
+/// Finds `crate`, `super`, `super/super` and so on, or a module below the file's, such as `a/b`.
+pub(super) fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) -> Option<FileNo> {
+    let path = resolver.id(from).path.clone();
+    let is_root = CRATE_ROOTS.contains(&last_component(&path));
+    let own = if is_root || last_component(&path) == "mod.rs" {
+        folder(&path)
+    } else {
+        path.trim_end_matches(".rs")
+    };
+    let files_of = |module: &str| [format!("{module}.rs"), join(module, "mod.rs")];
+    let roots_in = |folder| CRATE_ROOTS.map(|name| join(folder, name));
+    if module == "crate" {
+        let roots = ancestors(&path).flat_map(roots_in).filter(|_| !is_root).collect();
+        return resolver.first_of(from, roots).or(Some(from));
+    }
+    if module.starts_with("super") && module.split('/').all(|part| part == "super") {
+        let outer = ancestors(own).nth(module.matches('/').count())?;
+        return resolver
+            .first_of(from, files_of(outer).into_iter().chain(roots_in(outer)).collect());
+    }
+    // The modules of a test or an example are beside it.
+    let candidates = [own, folder(&path)].map(|folder| files_of(&join(folder, module)));
+    resolver.first_of(from, candidates.concat())
+}
+
+pub(super) fn global(resolver: &mut Resolver<'_>, from: FileNo, query: Query<'_>) -> Meaning {
+    if query.space == Space::MACRO {
+        let mut files = resolver.search(from, Wanted::defining(query.name, &Paths::Any));
+        files.push(from);
+        files.sort_unstable();
+        files.dedup();
+        let each = files.iter().flat_map(|&file| {
+            resolver.definitions_in(file, query.name, |_, it, _| it.space == Space::MACRO)
+        });
+        return resolver.among(each.collect(), query).found_or(|| Meaning::External);
+    }
+    if !query.space.meets(TYPE)
+        || query.name.contains(char::is_uppercase)
+        || STANDARD.contains(&query.name)
+    {
+        return Meaning::External;
+    }
+    let library = resolver.manifest(from, "Cargo.toml", query.name).and_then(|manifest| {
+        let folder = folder(&resolver.id(manifest).path);
+        resolver.first_of(manifest, vec![join(folder, "src/lib.rs"), join(folder, "lib.rs")])
+    });
+    library.map_or(Meaning::External, Meaning::file)
+}
+
+fn enclosing_module(b: &Builder<'_>, scope: ScopeId) -> ScopeId {
+    b.file.enclosing(scope).find(|&it| b.file.scope(it).kind == ScopeKind::Module).unwrap_or(ROOT)
+}
+
+/// Reads `self`, `super` or `crate` in a path, after the part `of`.
+pub(super) fn keyword(b: &mut Builder<'_>, of: Option<ExprId>, keyword: &str) -> ExprId {
+    let module = match of.map(|of| b.file.expr(of)) {
+        None => enclosing_module(b, b.scope),
+        Some(Expr::Object(module)) => *module,
+        Some(Expr::Import(outer)) if b.file.name(*outer).len() < 100 => {
+            return b.import(&join(b.file.name(*outer), keyword));
+        }
+        Some(_) => return UNKNOWN,
+    };
+    match (keyword, b.file.scope(module).parent) {
+        ("self", _) => b.add(Expr::Object(module)),
+        ("super", Some(outer)) => b.add(Expr::Object(enclosing_module(b, outer))),
+        _ => b.import(keyword),
+    }
+}
+
+pub(super) fn module(b: &mut Builder<'_>, node: Node<'_>) {
+    let name = node.field("name");
+    let Some(body) = node.field("body") else {
+        let outer = b.file.enclosing(b.scope).take(4).filter_map(|it| b.file.scope(it).name);
+        let path = outer.fold(b.text(name).to_owned(), |inner, it| join(b.file.name(it), &inner));
+        let value = b.import(&path);
+        return b.import_as(name, value);
+    };
+    let value = b.inside(ScopeKind::Module, |b| {
+        b.name_scope(b.text(name));
+        let object = b.add(Expr::Object(b.scope));
+        b.read_parts(body);
+        object
+    });
+    b.define(name, Some(SymbolKind::Module), TYPE, value);
+}
+
+/// Reads a part of a `use` declaration, below the path `outer` with its last name.
+pub(super) fn use_tree(b: &mut Builder<'_>, node: Option<Node<'_>>, outer: Option<(ExprId, &str)>) {
+    let Some(node) = node else { return };
+    let last_name =
+        |node: Option<Node<'_>>, b: &Builder<'_>| b.text(node.field("name").or(node)).to_owned();
+    b.nested(|b| match node.kind() {
+        "use_list" => node.parts().for_each(|part| use_tree(b, Some(part), outer)),
+        "scoped_use_list" => {
+            let inner = node.field("path");
+            let (value, name) = (use_path(b, inner, outer, TYPE), last_name(inner, b));
+            use_tree(b, node.field("list"), inner.map(|_| (value, &*name)));
+        }
+        "use_wildcard" => {
+            let value = use_path(b, node.first(), outer, TYPE);
+            b.current().globs.push(value);
+        }
+        "use_as_clause" => {
+            let value = use_path(b, node.field("path"), outer, Space::ANY);
+            b.import_as(node.field("alias"), value);
+        }
+        "self" => outer.into_iter().for_each(|(value, name)| b.alias(name, value)),
+        _ => {
+            let value = use_path(b, Some(node), outer, Space::ANY);
+            b.alias(&last_name(Some(node), b), value);
+        }
+    });
+}
+
+fn use_path(
+    b: &mut Builder<'_>,
+    node: Option<Node<'_>>,
+    outer: Option<(ExprId, &str)>,
+    space: Space,
+) -> ExprId {
+    let Some((of, _)) = outer else { return path(b, node, space) };
+    match node.map(|it| it.kind()) {
+        None | Some("self") => of,
+        Some("scoped_identifier") => {
+            let of = b.nested(|b| use_path(b, node.field("path"), outer, TYPE));
+            segment(b, Some(of), node.field("name"), space)
+        }
+        Some(_) => segment(b, Some(of), node, space),
+    }
+}

@@ -1,0 +1,21 @@
+//! Finds the definition that a name means, and tells its uses from those of others with the same name.
+//!
+//! Nothing is indexed for this. A [`Resolver`] asks its caller's [`Files`] for the few files that one question needs.
+//!
+//! 1. `model` describes a file in terms that all languages share: scopes, bindings and expressions.
+//! 2. `languages` has one file a language, which reads a syntax tree into a `builder` and says where imports lead.
+//!    `preludes` has the signatures of each standard library's containers, in the language itself.
+//! 3. `parse` runs a language's reader. Words that no reader knows, and all words of other languages, are guesses.
+//! 4. `resolver` looks names up and infers types, for all languages alike.
+
+mod builder;
+mod files;
+mod languages;
+mod model;
+mod parse;
+mod resolver;
+
+pub use files::{FileId, Files, Paths, Search, distance};
+pub use model::ParsedFile;
+pub use parse::MAX_FILE_BYTES;
+pub use resolver::{Confidence, Definition, Limits, Reference, Resolver, Target};

@@ -1,0 +1,313 @@
+//! A file in terms that all languages share. Its parts refer to each other by index.
+//!
+//! A type and its instances are not told apart: both are an expression whose members can be looked up.
+
+use std::collections::HashMap;
+use std::ops::{BitOr, Range};
+use std::sync::Arc;
+
+use super::languages::Rules;
+use crate::SymbolKind;
+
+pub(crate) type NameId = u32;
+pub(crate) type ScopeId = u32;
+pub(crate) type BindingId = u32;
+pub(crate) type ExprId = u32;
+
+pub(crate) const ROOT: ScopeId = 0;
+pub(crate) const UNKNOWN: ExprId = 0;
+pub(crate) const EXTERNAL: ExprId = 1;
+
+/// Members by which preludes describe operators: the element in a loop, the result of a subscript, the key of a map,
+/// and the value inside a promise or result.
+pub(crate) const ITEM: &str = "__item";
+pub(crate) const INDEX: &str = "__index";
+pub(crate) const KEY: &str = "__key";
+pub(crate) const INNER: &str = "__inner";
+/// The member with the signature of a function type that is written as an interface.
+pub(crate) const CALL: &str = "__call";
+
+/// A set of namespaces. A name can mean a binding if they share one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Space(u8);
+
+impl Space {
+    pub(crate) const TYPE: Self = Self(1);
+    pub(crate) const VALUE: Self = Self(2);
+    /// Methods in Java, functions in PHP.
+    pub(crate) const CALL: Self = Self(4);
+    /// Fields in Rust, variables and properties in PHP.
+    pub(crate) const FIELD: Self = Self(8);
+    pub(crate) const MACRO: Self = Self(16);
+    /// Names after `struct` in C.
+    pub(crate) const TAG: Self = Self(32);
+    /// Parameters that a call can name.
+    pub(crate) const KEYWORD: Self = Self(64);
+    pub(crate) const ANY: Self = Self(63);
+
+    pub(crate) fn meets(self, other: Self) -> bool {
+        self.0 & other.0 != 0
+    }
+}
+
+impl BitOr for Space {
+    type Output = Self;
+
+    fn bitor(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
+}
+
+/// What is looked up.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Key {
+    pub(crate) name: NameId,
+    pub(crate) space: Space,
+    /// The number of arguments, if it is called.
+    pub(crate) arguments: Option<u8>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Expr {
+    Unknown,
+    /// Of a type that the indexed code does not define, such as a number.
+    External,
+    Name {
+        key: Key,
+        scope: ScopeId,
+        at: u32,
+    },
+    Member {
+        of: ExprId,
+        key: Key,
+    },
+    /// The name in a definition.
+    Defined(BindingId),
+    /// A word whose syntax is not known.
+    Guess(ExprId),
+    /// The first if it is known, and otherwise the second.
+    Or(ExprId, ExprId),
+    Union(Box<[ExprId]>),
+    Tuple(Box<[ExprId]>),
+    /// A position in a tuple.
+    Item {
+        of: ExprId,
+        index: u32,
+    },
+    /// The type or module with the members of a scope.
+    Object(ScopeId),
+    /// A module, as an import writes it.
+    Import(NameId),
+    /// A package or namespace, whose members are in many files.
+    Package(NameId),
+    /// A generic type of the prelude.
+    Builtin(&'static str),
+    /// A generic type or function with its type arguments.
+    Apply {
+        generic: ExprId,
+        arguments: Box<[ExprId]>,
+    },
+    Function(Box<Signature>),
+    Call {
+        callee: ExprId,
+        arguments: Box<[ExprId]>,
+    },
+    /// The type that a function expects of an argument.
+    Parameter {
+        callee: ExprId,
+        index: u32,
+    },
+    /// A part of a value that a pattern takes apart, such as `x` in `Some(x)`.
+    Part {
+        constructor: ExprId,
+        of: ExprId,
+        index: u32,
+    },
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Signature {
+    pub(crate) scope: ScopeId,
+    /// Their types, without the receiver's.
+    pub(crate) parameters: Vec<ExprId>,
+    pub(crate) optional: usize,
+    pub(crate) is_variadic: bool,
+    pub(crate) result: ExprId,
+}
+
+impl Signature {
+    pub(crate) fn accepts(&self, arguments: usize) -> bool {
+        arguments + self.optional + usize::from(self.is_variadic) >= self.parameters.len()
+            && (self.is_variadic || arguments <= self.parameters.len())
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ScopeKind {
+    Block,
+    Module,
+    Type,
+    /// Adds members to a type that is defined elsewhere.
+    Extension(ExprId),
+}
+
+#[derive(Debug)]
+pub(crate) struct Scope {
+    pub(crate) parent: Option<ScopeId>,
+    pub(crate) kind: ScopeKind,
+    pub(crate) name: Option<NameId>,
+    /// Full name, with dots, of a scope that other files can continue, such as a namespace.
+    pub(crate) shared_as: Option<NameId>,
+    /// Whether types outside the indexed code can have these members, as with a trait.
+    pub(crate) is_mixin: bool,
+    pub(crate) type_parameters: Vec<BindingId>,
+    pub(crate) bases: Vec<ExprId>,
+    /// Modules and types of which all names are imported.
+    pub(crate) globs: Vec<ExprId>,
+}
+
+impl Scope {
+    pub(crate) fn has_members(&self) -> bool {
+        matches!(self.kind, ScopeKind::Type | ScopeKind::Extension(_))
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Definition,
+    /// Its definition is elsewhere, as with a prototype.
+    Declaration,
+    /// Means whatever its value means.
+    Import,
+    /// Its value is its bound.
+    TypeParameter,
+}
+
+#[derive(Debug)]
+pub(crate) struct Binding {
+    pub(crate) name: NameId,
+    /// `None` if the name is not written, as with a default export.
+    pub(crate) start: Option<u32>,
+    pub(crate) scope: ScopeId,
+    /// Zero if it is visible in its whole scope.
+    pub(crate) visible_from: u32,
+    pub(crate) kind: Option<SymbolKind>,
+    pub(crate) space: Space,
+    pub(crate) role: Role,
+    /// Whether other files cannot see it.
+    pub(crate) is_private: bool,
+    pub(crate) value: ExprId,
+    /// The scope with its type parameters.
+    pub(crate) generics: Option<ScopeId>,
+}
+
+/// A name in the text. One place can have several, as `x` in `Point { x }`; the first is what a click means.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Occurrence {
+    pub(crate) start: u32,
+    pub(crate) name: NameId,
+    pub(crate) expr: ExprId,
+}
+
+/// What a [`Resolver`](super::Resolver) needs of a file. It depends only on the language and the content.
+pub struct ParsedFile {
+    pub(crate) rules: &'static Rules,
+    pub(crate) names: Vec<Arc<str>>,
+    pub(crate) name_ids: HashMap<Arc<str>, NameId>,
+    pub(crate) scopes: Vec<Scope>,
+    pub(crate) bindings: Vec<Binding>,
+    /// Sorted by name, scope and start of visibility.
+    pub(crate) sorted_bindings: Vec<BindingId>,
+    pub(crate) exprs: Vec<Expr>,
+    /// Sorted by start.
+    pub(crate) occurrences: Vec<Occurrence>,
+    /// Paths of included headers.
+    pub(crate) includes: Vec<String>,
+    /// The package that a manifest or a package clause names.
+    pub(crate) package: Option<String>,
+}
+
+impl ParsedFile {
+    /// Returns the approximate bytes of memory that it takes.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        /// A name's counters, its entries in both tables, and the allocator's share.
+        const NAME_OVERHEAD: usize = 72;
+        /// The average of the lists that an expression owns.
+        const EXPR_OVERHEAD: usize = 8;
+        let texts =
+            self.names.iter().map(|it| it.len()).chain(self.includes.iter().map(String::len));
+        size_of::<Self>()
+            + texts.map(|length| length + NAME_OVERHEAD).sum::<usize>()
+            + size_of_val(&*self.scopes)
+            + size_of_val(&*self.bindings)
+            + size_of_val(&*self.sorted_bindings)
+            + size_of_val(&*self.occurrences)
+            + self.exprs.len() * (size_of::<Expr>() + EXPR_OVERHEAD)
+    }
+
+    /// Returns the name that covers a byte, with its range. Comments, strings and keywords have none.
+    #[must_use]
+    pub fn name_at(&self, offset: u32) -> Option<(&str, Range<u32>)> {
+        let found = self.occurrence_at(offset)?;
+        Some((self.name(found.name), self.range(found.start, found.name)))
+    }
+
+    pub(crate) fn occurrence_at(&self, offset: u32) -> Option<Occurrence> {
+        let after = self.occurrences.partition_point(|it| it.start <= offset);
+        let start = self.occurrences.get(after.checked_sub(1)?)?.start;
+        let found =
+            *self.occurrences.get(self.occurrences.partition_point(|it| it.start < start))?;
+        self.range(start, found.name).contains(&offset).then_some(found)
+    }
+
+    pub(crate) fn range(&self, start: u32, name: NameId) -> Range<u32> {
+        start..start + self.name(name).len() as u32
+    }
+
+    pub(crate) fn name(&self, id: NameId) -> &str {
+        &self.names[id as usize]
+    }
+
+    pub(crate) fn name_id(&self, name: &str) -> Option<NameId> {
+        self.name_ids.get(name).copied()
+    }
+
+    pub(crate) fn scope(&self, id: ScopeId) -> &Scope {
+        &self.scopes[id as usize]
+    }
+
+    pub(crate) fn binding(&self, id: BindingId) -> &Binding {
+        &self.bindings[id as usize]
+    }
+
+    pub(crate) fn expr(&self, id: ExprId) -> &Expr {
+        &self.exprs[id as usize]
+    }
+
+    /// Returns a scope and those around it, the innermost first.
+    pub(crate) fn enclosing(&self, scope: ScopeId) -> impl Iterator<Item = ScopeId> {
+        std::iter::successors(Some(scope), |&inner| self.scope(inner).parent)
+    }
+
+    /// Returns the bindings of a name in all scopes.
+    pub(crate) fn named(&self, name: &str) -> &[BindingId] {
+        let Some(name) = self.name_id(name) else { return &[] };
+        equal_range(&self.sorted_bindings, |id| self.binding(id).name, name)
+    }
+
+    pub(crate) fn named_in(&self, scope: ScopeId, name: &str) -> &[BindingId] {
+        equal_range(self.named(name), |id| self.binding(id).scope, scope)
+    }
+}
+
+fn equal_range(sorted: &[BindingId], key: impl Fn(BindingId) -> u32, wanted: u32) -> &[BindingId] {
+    let rest = &sorted[sorted.partition_point(|&id| key(id) < wanted)..];
+    &rest[..rest.partition_point(|&id| key(id) == wanted)]
+}
+
+impl std::fmt::Debug for ParsedFile {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ParsedFile").field("size", &self.size()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,140 @@
+//! Builds the model of a file: with its language's reader, and from its words and symbols where that knows nothing.
+
+use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
+use std::ops::Range;
+
+use super::builder::Builder;
+use super::languages::{self, Rules};
+use super::model::{Expr, Occurrence, ParsedFile, ROOT, ScopeKind, Space, UNKNOWN};
+use crate::extractor::{check_size, component};
+use crate::grammar::{Grammar, Strategy};
+use crate::highlight::{self, Style};
+use crate::languages::Language;
+use crate::outline::rust;
+use crate::{Extractor, Limits, Symbol, SymbolError, SymbolKind, grammars};
+
+/// Larger files are not parsed.
+pub const MAX_FILE_BYTES: usize = 2 << 20;
+
+impl ParsedFile {
+    /// Reads a file of any language.
+    ///
+    /// # Errors
+    ///
+    /// When it is larger than [`MAX_FILE_BYTES`], or takes far more work than its size suggests.
+    pub fn parse(language: Language, content: &[u8]) -> Result<Self, SymbolError> {
+        check_size(content, MAX_FILE_BYTES)?;
+        let mut extractor = Extractor::new();
+        let source = source(language, content);
+        let rules = source.as_ref().map_or(&languages::OTHER, |(rules, ..)| rules);
+        let text = source.as_ref().map_or(content, |(.., text)| text);
+        let mut builder = Builder::new(rules, text);
+        let mut is_complete = false;
+        if let Some((_, grammar, text)) = &source {
+            let tree = extractor.tree(grammar, text)?;
+            builder.read(tree.root_node());
+            is_complete = !tree.root_node().has_error();
+        }
+        builder.scope = ROOT;
+        if !is_complete {
+            let symbols = extractor.extract(language, content, &Limits::default())?;
+            add_symbols(&mut builder, content, &symbols);
+        }
+        add_words(&mut builder, language, content);
+        if let Some(name) = languages::manifest_name(language, content) {
+            builder.file.package = Some(name);
+        }
+        Ok(builder.finish())
+    }
+}
+
+type Source<'a> = (&'static Rules, &'static Grammar, Cow<'a, [u8]>);
+
+/// Returns the text for a language's reader, in which every byte keeps its position.
+fn source(language: Language, content: &[u8]) -> Option<Source<'_>> {
+    let (grammar, text) = match grammars::for_language(language) {
+        Some(grammar) if matches!(grammar.strategy, Strategy::UnwrapRustMacros) => {
+            (grammar, rust::unwrap_macros(content).text)
+        }
+        Some(grammar) => (grammar, Cow::Borrowed(content)),
+        None if component::is_component(language) => {
+            let scripts = component::Scripts::of(content);
+            (scripts.grammar, Cow::Owned(scripts.text))
+        }
+        None => return None,
+    };
+    Some((languages::for_grammar(grammar.name())?, grammar, text))
+}
+
+fn text<'a>(content: &'a [u8], range: &Range<u32>) -> Option<&'a str> {
+    let bytes = content.get(range.start as usize..range.end as usize)?;
+    let is_name = (1..=super::builder::MAX_NAME_BYTES).contains(&bytes.len());
+    std::str::from_utf8(bytes).ok().filter(|_| is_name)
+}
+
+/// Defines the symbols that the reader has missed. They replace what it took their names for.
+fn add_symbols(builder: &mut Builder<'_>, content: &[u8], symbols: &[Symbol]) {
+    let defined: HashSet<u32> = builder.file.bindings.iter().filter_map(|it| it.start).collect();
+    let is_missed = |it: &&Symbol| it.kind != SymbolKind::Impl && !defined.contains(&it.name.start);
+    let starts: HashSet<u32> = symbols.iter().filter(is_missed).map(|it| it.name.start).collect();
+    builder.file.occurrences.retain(|it| !starts.contains(&it.start));
+    let mut scopes = HashMap::new();
+    let mut scope_of = |builder: &mut Builder<'_>, symbol: &Symbol| {
+        *scopes.entry(symbol.name.start).or_insert_with(|| {
+            builder.inside(ScopeKind::Type, |builder| {
+                builder.name_scope(text(content, &symbol.name).unwrap_or_default());
+                builder.scope
+            })
+        })
+    };
+    for symbol in symbols.iter().filter(is_missed) {
+        let Some(name) = text(content, &symbol.name) else { continue };
+        let container = symbol.container.and_then(|index| symbols.get(index as usize));
+        let container = container.filter(|it| it.kind.is_type() && it.kind != SymbolKind::Enum);
+        let scope = container.map_or(ROOT, |container| scope_of(builder, container));
+        let members = symbol.kind.is_type().then(|| scope_of(builder, symbol));
+        let value = members.map_or(UNKNOWN, |members| builder.add(Expr::Object(members)));
+        let binding = builder.within(scope, |it| it.bind(name, Some(symbol.name.start), value));
+        builder.change(Some(binding), |it| it.kind = Some(symbol.kind));
+    }
+}
+
+/// Adds a guess for each word of the code that has no occurrence yet, such as those in a macro's body.
+fn add_words(builder: &mut Builder<'_>, language: Language, content: &[u8]) {
+    let file = &builder.file;
+    let mut taken: Vec<_> =
+        file.occurrences.iter().map(|it| file.range(it.start, it.name)).collect();
+    for (range, style) in highlight::lexical_colours(language.name(), content) {
+        if matches!(style, Style::Comment | Style::String | Style::Keyword) {
+            taken.push(range.start as u32..range.end as u32);
+        }
+    }
+    taken.push(content.len() as u32..content.len() as u32);
+    taken.sort_unstable_by_key(|range| range.start);
+    let is_word = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_' || !byte.is_ascii();
+    let mut at = 0;
+    for range in taken {
+        let gap = content.get(at as usize..range.start as usize).unwrap_or_default();
+        for piece in gap.chunk_by(|a, b| is_word(a) == is_word(b)) {
+            let word = at..at + piece.len() as u32;
+            if piece.first().is_some_and(|first| is_word(first) && !first.is_ascii_digit())
+                && let Some(name) = text(content, &word)
+            {
+                add_guess(builder, name, &content[..at as usize]);
+            }
+            at = word.end;
+        }
+        at = at.max(range.end);
+    }
+}
+
+fn add_guess(builder: &mut Builder<'_>, name: &str, before: &[u8]) {
+    let inner = if before.ends_with(b".") || before.ends_with(b"->") || before.ends_with(b"::") {
+        builder.select(UNKNOWN, name, Space::ANY)
+    } else {
+        builder.lookup(name, Space::ANY, before.len())
+    };
+    let (name, expr) = (builder.intern(name), builder.add(Expr::Guess(inner)));
+    builder.file.occurrences.push(Occurrence { start: before.len() as u32, name, expr });
+}

@@ -1,0 +1,426 @@
+//! Answers one question: the definitions of a name, and then its references file by file.
+
+mod infer;
+mod lookup;
+mod value;
+mod workspace;
+
+use std::collections::{HashMap, HashSet};
+use std::ops::Range;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use super::files::{FileId, Files, Paths, distance, extension};
+use super::model::{Expr, ExprId, ParsedFile, Role, ScopeId, ScopeKind, Space};
+use crate::SymbolKind;
+use crate::languages::is_test;
+pub(super) use lookup::{Meaning, Query};
+pub(super) use value::{FileNo, Place, Value};
+pub(super) use workspace::Wanted;
+use workspace::{Loaded, SearchKey};
+
+const MAX_DEFINITIONS: usize = 20;
+/// Steps for one occurrence of a name, within the time limit and after it.
+const MAX_STEPS: usize = 10_000;
+const MAX_LATE_STEPS: usize = 50;
+/// Limit on nested lookups and inferences, which bounds the stack.
+const MAX_DEPTH: usize = 96;
+
+/// Limits for one question. Beyond them, answers are less certain.
+#[derive(Clone, Debug)]
+pub struct Limits {
+    /// Files that are read beside those that the caller names.
+    pub files: usize,
+    pub searches: usize,
+    pub time: Duration,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { files: 200, searches: 200, time: Duration::from_secs(1) }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Confidence {
+    /// Scopes, imports and types lead there.
+    Sure,
+    /// It fits, but a type is unknown or several definitions fit.
+    Likely,
+    /// Only the name is the same.
+    SameName,
+}
+
+impl Confidence {
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Sure => "sure",
+            Self::Likely => "likely",
+            Self::SameName => "same-name",
+        }
+    }
+
+    fn of(is_sure: bool) -> Self {
+        if is_sure { Self::Sure } else { Self::Likely }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Definition {
+    pub file: FileId,
+    /// In bytes. `0..0` stands for the whole file.
+    pub name: Range<u32>,
+    /// `None` for local variables and parameters.
+    pub kind: Option<SymbolKind>,
+    pub container: Option<String>,
+    pub confidence: Confidence,
+}
+
+/// A name and what it means.
+#[derive(Clone, Debug)]
+pub struct Target {
+    pub name: String,
+    pub range: Range<u32>,
+    /// The best first.
+    pub definitions: Vec<Definition>,
+    /// Whether all references are in the file of the name.
+    pub is_local: bool,
+    /// The definitions whose references are wanted.
+    meant: Vec<(FileId, Place)>,
+    is_sure: bool,
+    is_external: bool,
+    is_member: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reference {
+    pub name: Range<u32>,
+    pub confidence: Confidence,
+    pub is_definition: bool,
+}
+
+/// Keeps the files, searches and types of one question.
+pub struct Resolver<'a> {
+    files: &'a dyn Files,
+    /// What is left of them.
+    limits: Limits,
+    started: Instant,
+    was_cut: bool,
+    loaded: Vec<Loaded>,
+    numbers: HashMap<FileId, Option<FileNo>>,
+    searches: HashMap<SearchKey, Rc<[FileId]>>,
+    values: HashMap<(FileNo, ExprId), Value>,
+    /// The file with the name that is being resolved.
+    origin: FileNo,
+    steps: usize,
+    depth: usize,
+    /// How often steps or depth ran out. A value that was computed meanwhile is not kept.
+    interruptions: usize,
+    /// Imports that are being followed, scopes whose globs are being evaluated, and members that are being looked up.
+    /// Each can lead back to itself.
+    following: Vec<Place>,
+    expanding: Vec<(FileNo, ScopeId)>,
+    visiting: HashSet<(FileNo, ScopeId, String)>,
+}
+
+/// How a name is used, which limits what it can mean.
+struct Usage<'a> {
+    file: FileNo,
+    query: Query<'a>,
+    is_member: bool,
+    is_guess: bool,
+}
+
+impl<'a> Usage<'a> {
+    fn of(file: FileNo, parsed: &'a ParsedFile, name: &'a str, expr: ExprId) -> Self {
+        let is_guess = matches!(parsed.expr(expr), Expr::Guess(_));
+        let inner = match parsed.expr(expr) {
+            Expr::Guess(inner) | Expr::Or(inner, _) => parsed.expr(*inner),
+            other => other,
+        };
+        let query = match inner {
+            Expr::Name { key, .. } | Expr::Member { key, .. } => Query::of(parsed, *key),
+            _ => Query::new(name, Space::ANY),
+        };
+        Self { file, query, is_member: matches!(inner, Expr::Member { .. }), is_guess }
+    }
+}
+
+impl<'a> Resolver<'a> {
+    pub fn new(files: &'a dyn Files, limits: Limits) -> Self {
+        Self {
+            files,
+            limits,
+            started: Instant::now(),
+            was_cut: false,
+            loaded: Vec::new(),
+            numbers: HashMap::new(),
+            searches: HashMap::new(),
+            values: HashMap::new(),
+            origin: 0,
+            steps: 0,
+            depth: 0,
+            interruptions: 0,
+            following: Vec::new(),
+            expanding: Vec::new(),
+            visiting: HashSet::new(),
+        }
+    }
+
+    /// Whether one of the [`Limits`] was reached.
+    #[must_use]
+    pub fn was_cut(&self) -> bool {
+        self.was_cut
+    }
+
+    /// Returns what the name at a byte means, or `None` if there is no name.
+    pub fn definitions(&mut self, file: &FileId, offset: u32) -> Option<Target> {
+        let file = self.open(file)?;
+        let parsed = self.parsed(file);
+        let occurrence = parsed.occurrence_at(offset)?;
+        let name = parsed.name(occurrence.name);
+        let usage = Usage::of(file, &parsed, name, occurrence.expr);
+        let meaning = self.resolve(file, occurrence.expr);
+        let found = self.found(&meaning);
+        let is_sure = matches!(meaning, Meaning::Found { is_sure: true, .. }) && !found.is_empty();
+        let mut ranked: Vec<_> = found.iter().map(|&it| (Confidence::of(is_sure), it)).collect();
+        if found.is_empty() || usage.is_guess {
+            let others = self.candidates(&usage, &meaning).into_iter();
+            ranked.extend(others.filter(|(_, place)| !found.contains(place)));
+        }
+        ranked.truncate(MAX_DEFINITIONS);
+        let fitting = ranked.iter().filter(|(confidence, _)| *confidence != Confidence::SameName);
+        let fitting = fitting.take(found.len().max(1));
+        Some(Target {
+            name: name.to_owned(),
+            range: parsed.range(occurrence.start, occurrence.name),
+            definitions: ranked.iter().map(|&(it, place)| self.definition(place, it)).collect(),
+            is_local: is_sure && found.iter().all(|&it| it.file == file && self.is_local(it)),
+            meant: fitting.map(|&(_, place)| (self.id(place.file).clone(), place)).collect(),
+            is_sure,
+            is_external: self.is_external(&meaning),
+            is_member: usage.is_member,
+        })
+    }
+
+    /// Returns every occurrence of the target's name in the code of a file, in order.
+    pub fn references(&mut self, target: &Target, file: &FileId) -> Vec<Reference> {
+        let Some(file) = self.open(file) else { return Vec::new() };
+        let parsed = self.parsed(file);
+        let name = parsed.name_id(&target.name);
+        let meant: Vec<Place> = target.meant.iter().filter_map(|it| self.reopen(it)).collect();
+        let mut references: Vec<Reference> = Vec::new();
+        for occurrence in parsed.occurrences.iter().filter(|it| Some(it.name) == name) {
+            let usage = Usage::of(file, &parsed, &target.name, occurrence.expr);
+            let meaning = self.resolve(file, occurrence.expr);
+            let confidence = self.compare(target, &meant, &usage, &meaning);
+            let is_definition = matches!(parsed.expr(occurrence.expr), Expr::Defined(_));
+            let name = parsed.range(occurrence.start, occurrence.name);
+            let reference = Reference { name, confidence, is_definition };
+            match references.last_mut().filter(|last| last.name == reference.name) {
+                Some(last) if confidence < last.confidence => *last = reference,
+                Some(_) => {}
+                None => references.push(reference),
+            }
+        }
+        references
+    }
+
+    /// Finds a place of a target, which another resolver may have made.
+    fn reopen(&mut self, (id, place): &(FileId, Place)) -> Option<Place> {
+        let file = self.open(id)?;
+        let exists =
+            place.binding.is_none_or(|it| (it as usize) < self.parsed(file).bindings.len());
+        exists.then_some(Place { file, ..*place })
+    }
+
+    fn resolve(&mut self, file: FileNo, expr: ExprId) -> Meaning {
+        self.origin = file;
+        self.steps = if self.is_late() { MAX_LATE_STEPS } else { MAX_STEPS };
+        self.meaning(file, expr, None)
+    }
+
+    /// Runs one step of a recursion, unless steps or depth have run out.
+    fn step<T: Default>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
+        if self.steps == 0 || self.depth >= MAX_DEPTH {
+            self.interruptions += 1;
+            return T::default();
+        }
+        self.steps -= 1;
+        self.depth += 1;
+        let result = run(self);
+        self.depth -= 1;
+        result
+    }
+
+    /// Returns the places of a meaning, without those in a prelude.
+    fn found(&self, meaning: &Meaning) -> Vec<Place> {
+        let places = meaning.hits().iter().map(|hit| hit.place);
+        places.filter(|place| !self.is_prelude(place.file)).collect()
+    }
+
+    fn is_external(&self, meaning: &Meaning) -> bool {
+        match meaning {
+            Meaning::Found { .. } => self.found(meaning).is_empty(),
+            Meaning::External => true,
+            Meaning::Absent | Meaning::Unknown => false,
+        }
+    }
+
+    fn compare(
+        &self,
+        target: &Target,
+        meant: &[Place],
+        usage: &Usage<'_>,
+        meaning: &Meaning,
+    ) -> Confidence {
+        let found = self.found(meaning);
+        if let Meaning::Found { is_sure, .. } = meaning
+            && found.iter().any(|&a| meant.iter().any(|&b| self.is_same(a, b)))
+        {
+            return Confidence::of(*is_sure && target.is_sure);
+        }
+        let fits = if !found.is_empty() {
+            false
+        } else if meant.is_empty() {
+            usage.is_member == target.is_member && self.is_external(meaning) == target.is_external
+        } else {
+            meant.iter().any(|&place| self.may_mean(usage, meaning, place))
+        };
+        if fits { Confidence::Likely } else { Confidence::SameName }
+    }
+
+    /// One name can define several bindings, as in Go's switch on a type.
+    fn is_same(&self, a: Place, b: Place) -> bool {
+        let start = |place| self.binding(place).and_then(|it| it.start);
+        a == b || (a.file == b.file && start(a).is_some() && start(a) == start(b))
+    }
+
+    fn is_local(&self, place: Place) -> bool {
+        self.binding(place).is_some_and(|it| {
+            let scope = self.loaded[place.file].parsed.scope(it.scope);
+            scope.kind == ScopeKind::Block && !it.space.meets(Space::KEYWORD)
+        })
+    }
+
+    /// Whether a use that leads to no definition can mean this one.
+    fn may_mean(&self, usage: &Usage<'_>, meaning: &Meaning, place: Place) -> bool {
+        let (user, owner) = (&self.loaded[usage.file], &self.loaded[place.file]);
+        let Some(binding) = self.binding(place) else { return false };
+        let scope = owner.parsed.scope(binding.scope);
+        let rules = user.parsed.rules;
+        let is_same_language = rules.extensions == owner.parsed.rules.extensions
+            && (!rules.extensions.is_empty()
+                || extension(&user.id.path) == extension(&owner.id.path));
+        let is_hidden = binding.is_private && !(rules.shares_private)(&user.id, &owner.id);
+        if !is_same_language || is_hidden || !binding.space.meets(usage.query.space) {
+            return false;
+        }
+        if !self.accepts(place, usage.query) {
+            return false;
+        }
+        if self.is_external(meaning) {
+            let is_known = |name| user.parsed.name_id(owner.parsed.name(name)).is_some();
+            return usage.is_member && scope.is_mixin && scope.name.is_none_or(is_known);
+        }
+        match scope.kind {
+            ScopeKind::Block => usage.query.space == Space::KEYWORD,
+            ScopeKind::Module => usage.is_guess || !usage.is_member || *meaning == Meaning::Absent,
+            ScopeKind::Type | ScopeKind::Extension(_) => {
+                usage.is_member || rules.members == super::languages::Members::Implicit
+            }
+        }
+    }
+
+    /// Returns the definitions with a use's name, the most plausible first.
+    fn candidates(&mut self, usage: &Usage<'_>, meaning: &Meaning) -> Vec<(Confidence, Place)> {
+        let name = usage.query.name;
+        let defining = Wanted::defining(name, &Paths::Any);
+        // Not every definition is a symbol: fields that are only assigned are not.
+        let mentioning = Wanted { defines: None, mentions: Some(name), ..defining };
+        let mut places = Vec::new();
+        for wanted in [defining, mentioning, Wanted { everywhere: true, ..defining }] {
+            let mut files = self.search(usage.file, wanted);
+            files.retain(|&file| file != usage.file);
+            files.insert(0, usage.file);
+            for file in files {
+                places.extend(self.definitions_in(file, name, |_, binding, scope| {
+                    scope.kind != ScopeKind::Block
+                        || usage.query.space == Space::KEYWORD
+                            && binding.space.meets(Space::KEYWORD)
+                }));
+            }
+            if !places.is_empty() {
+                break;
+            }
+        }
+        let rate = |place| match self.may_mean(usage, meaning, place) {
+            true => (Confidence::Likely, place),
+            false => (Confidence::SameName, place),
+        };
+        let mut rated: Vec<_> = places.into_iter().map(rate).collect();
+        rated.sort_by_cached_key(|&(it, place)| (it, self.remoteness(usage.file, place)));
+        rated
+    }
+
+    /// Orders definitions that fit equally well.
+    fn remoteness(&self, from: FileNo, place: Place) -> impl Ord + use<> {
+        let (user, owner) = (&self.loaded[from], &self.loaded[place.file]);
+        let binding = self.binding(place);
+        let container = binding.and_then(|it| owner.parsed.scope(it.scope).name);
+        (
+            binding.is_some_and(|it| it.role == Role::Declaration),
+            user.id.root != owner.id.root,
+            from != place.file && is_test(owner.id.path.as_bytes()),
+            container.is_none_or(|it| user.parsed.name_id(owner.parsed.name(it)).is_none()),
+            from != place.file,
+            distance(&user.id.path, &owner.id.path),
+            is_for_other_platform(&owner.id.path),
+        )
+    }
+
+    fn definition(&self, place: Place, confidence: Confidence) -> Definition {
+        let Loaded { id, parsed, .. } = &self.loaded[place.file];
+        let binding = self.binding(place);
+        let container = binding.and_then(|it| parsed.scope(it.scope).name);
+        Definition {
+            file: id.clone(),
+            name: binding.and_then(|it| Some(parsed.range(it.start?, it.name))).unwrap_or(0..0),
+            kind: binding.map_or(Some(SymbolKind::Module), |it| it.kind),
+            container: container.map(|it| parsed.name(it).to_owned()).filter(|it| !it.is_empty()),
+            confidence,
+        }
+    }
+}
+
+/// Whether a path names a system or processor other than Linux on x86-64, whose definitions come first.
+fn is_for_other_platform(path: &str) -> bool {
+    const PLATFORMS: &[&str] = &[
+        "386",
+        "aix",
+        "android",
+        "arm",
+        "arm64",
+        "darwin",
+        "dragonfly",
+        "freebsd",
+        "ios",
+        "js",
+        "loong64",
+        "mips",
+        "mips64",
+        "netbsd",
+        "openbsd",
+        "plan9",
+        "ppc64",
+        "riscv64",
+        "s390x",
+        "solaris",
+        "wasip1",
+        "wasm",
+        "windows",
+    ];
+    let stem = path.rsplit_once('.').map_or(path, |(stem, _)| stem);
+    stem.split(['/', '_']).any(|word| PLATFORMS.contains(&word))
+}

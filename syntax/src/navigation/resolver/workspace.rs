@@ -1,0 +1,217 @@
+//! Finds and loads files, within the limits of a question.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use super::{FileNo, Place, Resolver};
+use crate::navigation::files::{FileId, Paths, Search, folder};
+use crate::navigation::languages::Rules;
+use crate::navigation::model::{Binding, ParsedFile, Role, Scope};
+
+/// Files that are read for one search.
+const MAX_CANDIDATES: usize = 12;
+/// Limit on the results of a search by path, of which few are read.
+const MAX_PATHS: usize = 32;
+/// Bindings of one name in one file that are considered, and the results of that.
+const MAX_SCANNED: usize = 4096;
+const MAX_FOUND: usize = 64;
+/// The root of preludes, which no repository has.
+const PRELUDE_ROOT: u32 = u32::MAX;
+
+pub(super) struct Loaded {
+    pub(super) id: FileId,
+    pub(super) parsed: Arc<ParsedFile>,
+}
+
+/// A [`Search`] without the parts that follow from the file that asks.
+#[derive(Clone, Copy)]
+pub(crate) struct Wanted<'a> {
+    pub(crate) everywhere: bool,
+    pub(crate) defines: Option<&'a str>,
+    pub(crate) mentions: Option<&'a str>,
+    pub(crate) paths: &'a Paths,
+}
+
+impl<'a> Wanted<'a> {
+    pub(crate) fn at(paths: &'a Paths) -> Self {
+        Self { everywhere: false, defines: None, mentions: None, paths }
+    }
+
+    pub(crate) fn defining(name: &'a str, paths: &'a Paths) -> Self {
+        Self { defines: Some(name), ..Self::at(paths) }
+    }
+}
+
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct SearchKey {
+    root: u32,
+    /// Empty if it does not change the results.
+    near: String,
+    everywhere: bool,
+    words: [Option<String>; 2],
+    paths: Paths,
+    extensions: &'static [&'static str],
+}
+
+impl Resolver<'_> {
+    pub(crate) fn id(&self, file: FileNo) -> &FileId {
+        &self.loaded[file].id
+    }
+
+    pub(crate) fn parsed(&self, file: FileNo) -> Arc<ParsedFile> {
+        self.loaded[file].parsed.clone()
+    }
+
+    pub(crate) fn repository(&self, file: FileNo) -> String {
+        self.files.repository(self.id(file).root)
+    }
+
+    pub(super) fn rules(&self, file: FileNo) -> &'static Rules {
+        self.loaded[file].parsed.rules
+    }
+
+    pub(super) fn binding(&self, place: Place) -> Option<&Binding> {
+        Some(self.loaded[place.file].parsed.binding(place.binding?))
+    }
+
+    pub(super) fn is_prelude(&self, file: FileNo) -> bool {
+        self.id(file).root == PRELUDE_ROOT
+    }
+
+    pub(super) fn is_late(&mut self) -> bool {
+        let is_late = self.started.elapsed() > self.limits.time;
+        self.was_cut |= is_late;
+        is_late
+    }
+
+    /// Loads a file regardless of the limits.
+    pub(super) fn open(&mut self, id: &FileId) -> Option<FileNo> {
+        let files = self.files;
+        self.register(id, || files.parsed(id))
+    }
+
+    pub(super) fn prelude(&mut self, of: FileNo) -> Option<FileNo> {
+        let rules = self.rules(of);
+        let id = FileId { root: PRELUDE_ROOT, path: (*rules.grammars.first()?).into() };
+        self.register(&id, || rules.parsed_prelude())
+    }
+
+    fn register(
+        &mut self,
+        id: &FileId,
+        parse: impl FnOnce() -> Option<Arc<ParsedFile>>,
+    ) -> Option<FileNo> {
+        if let Some(&known) = self.numbers.get(id) {
+            return known;
+        }
+        let number = parse().map(|parsed| {
+            self.loaded.push(Loaded { id: id.clone(), parsed });
+            self.loaded.len() - 1
+        });
+        self.numbers.insert(id.clone(), number);
+        number
+    }
+
+    pub(crate) fn load(&mut self, id: &FileId) -> Option<FileNo> {
+        if !self.numbers.contains_key(id) {
+            if self.limits.files == 0 || self.is_late() {
+                self.was_cut = true;
+                return None;
+            }
+            self.limits.files -= 1;
+        }
+        self.open(id)
+    }
+
+    /// Searches without reading the results. Unless paths are listed, only files of the same language match.
+    pub(crate) fn find(&mut self, from: FileNo, wanted: Wanted<'_>) -> Rc<[FileId]> {
+        let Wanted { everywhere, defines, mentions, paths } = wanted;
+        if self.is_prelude(from) {
+            return Rc::default();
+        }
+        let near = self.id(from).clone();
+        let (extensions, limit) = match paths {
+            Paths::Exact(_) | Paths::Suffix(_) => (&[][..], MAX_PATHS),
+            _ => (self.rules(from).extensions, MAX_CANDIDATES),
+        };
+        let is_fixed = !everywhere && matches!(paths, Paths::Exact(_) | Paths::Folder(_));
+        let key = SearchKey {
+            root: near.root,
+            near: if is_fixed { "" } else { folder(&near.path) }.to_owned(),
+            everywhere,
+            words: [defines, mentions].map(|word| word.map(str::to_owned)),
+            paths: paths.clone(),
+            extensions,
+        };
+        if let Some(found) = self.searches.get(&key) {
+            return found.clone();
+        }
+        if self.limits.searches == 0 || self.is_late() {
+            self.was_cut = true;
+            return Rc::default();
+        }
+        self.limits.searches -= 1;
+        let search =
+            Search { near: &near, everywhere, defines, mentions, paths, extensions, limit };
+        let found: Rc<[FileId]> = self.files.find(&search).into_iter().take(limit).collect();
+        self.searches.insert(key, found.clone());
+        found
+    }
+
+    pub(crate) fn search(&mut self, from: FileNo, wanted: Wanted<'_>) -> Vec<FileNo> {
+        self.find(from, wanted).iter().take(MAX_CANDIDATES).filter_map(|id| self.load(id)).collect()
+    }
+
+    /// Loads the first of these paths that exists in a file's repository.
+    pub(crate) fn first_of(&mut self, from: FileNo, paths: Vec<String>) -> Option<FileNo> {
+        if paths.is_empty() {
+            return None;
+        }
+        let found = self.find(from, Wanted::at(&Paths::Exact(paths.clone())));
+        let first = paths.iter().find_map(|path| found.iter().find(|id| *id.path == **path))?;
+        self.load(first)
+    }
+
+    /// Finds the manifest with this file name that declares a package, in any repository. `-` equals `_`.
+    pub(crate) fn manifest(
+        &mut self,
+        from: FileNo,
+        file_name: &str,
+        package: &str,
+    ) -> Option<FileNo> {
+        let paths = Paths::Suffix(vec![file_name.to_owned()]);
+        let dashed = package.replace('_', "-");
+        let last_word = |name| str::rsplit(name, ['-', '/', '.', '@']).next();
+        let mut words = vec![last_word(&dashed), last_word(package)];
+        words.dedup();
+        let mut attempts =
+            [false, true].into_iter().flat_map(|it| words.iter().map(move |word| (it, *word)));
+        attempts.find_map(|(everywhere, mentions)| {
+            let mut found =
+                self.find(from, Wanted { everywhere, mentions, ..Wanted::at(&paths) }).to_vec();
+            // Its dependents mention it too.
+            found.sort_by_key(|id| !mentions.is_some_and(|word| folder(&id.path).ends_with(word)));
+            found.iter().find_map(|id| {
+                let file = self.load(id)?;
+                (self.loaded[file].parsed.package.as_ref()?.replace('_', "-") == dashed)
+                    .then_some(file)
+            })
+        })
+    }
+
+    /// Returns the definitions and declarations of a name in any scope of a file.
+    pub(crate) fn definitions_in(
+        &self,
+        file: FileNo,
+        name: &str,
+        is_wanted: impl Fn(&ParsedFile, &Binding, &Scope) -> bool,
+    ) -> Vec<Place> {
+        let parsed = &self.loaded[file].parsed;
+        let wanted = parsed.named(name).iter().take(MAX_SCANNED).filter(|&&id| {
+            let binding = parsed.binding(id);
+            matches!(binding.role, Role::Definition | Role::Declaration)
+                && is_wanted(parsed, binding, parsed.scope(binding.scope))
+        });
+        wanted.take(MAX_FOUND).map(|&id| Place::of(file, id)).collect()
+    }
+}
