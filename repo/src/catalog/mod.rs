@@ -33,6 +33,7 @@ mod repositories;
 mod requests;
 mod restrictions;
 mod rows;
+pub mod scip;
 mod sessions;
 mod shards;
 mod sole_server;

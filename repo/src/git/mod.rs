@@ -61,6 +61,7 @@ pub use mirror::Mirror;
 pub(crate) use mirror::{sync_folder, write_durably};
 pub use ssh_url::SshUrl;
 
+pub(crate) use objects::object_id;
 pub use objects::{ObjectDb, ObjectReader};
 pub(crate) use patch::patch;
 pub use patch::{Patch, PatchHunk};

@@ -32,6 +32,7 @@ mod remotes;
 mod revisions;
 mod running;
 mod scheduler;
+mod scip;
 mod shard_backend;
 mod shards;
 mod shutdown;
@@ -67,6 +68,7 @@ pub use document_source::{
 };
 pub use operations::{ForgeFacts, NewUrl, Operations};
 pub use remote_access::{RemoteAccess, RemoteCall, RemoteObserver};
+pub use scip::CommitFiles;
 pub use types::{
     AddRepository, Added, FileContent, Health, IdleDays, ListFilter, NotIndexed, PartPlacer, Pause,
     TreeEntry, TreeKind,
