@@ -395,7 +395,14 @@ function highlight(kind, words) {
   CSS.highlights?.set(kind, new Highlight(...words.slice(0, MAX_OCCURRENCES).map(rangeOf)));
 }
 
-const lookup = (name, part) => address($('#lookup').href, { rev: code.dataset.revision, q: name, part });
+/** Returns the line and column of a word. A name that was typed has none. */
+function positionOf({ text, start }) {
+  if (!text) return {};
+  const lines = text.textContent.slice(0, start).split('\n');
+  return { line: Number($('.numbers a', text.parentNode).textContent) + lines.length - 1, column: [...lines.at(-1)].length + 1 };
+}
+
+const lookup = (word, part) => address($('#lookup').href, { rev: code.dataset.revision, q: word.name, ...positionOf(word), part });
 const card = element('div', { id: 'card' });
 const cards = new Map();
 const loadPanel = latest();
@@ -405,11 +412,11 @@ let cardTimer;
 
 async function showCard(word) {
   if (cards.size >= MAX_CARDS) cards.clear();
-  if (!cards.has(word.name)) cards.set(word.name, fragment(lookup(word.name, 'card')));
-  const body = await cards.get(word.name);
-  if (body.isFailure) cards.delete(word.name);
+  if (!cards.has(word)) cards.set(word, fragment(lookup(word, 'card')));
+  const body = await cards.get(word);
+  if (body.isFailure) cards.delete(word);
   if (pointed !== word || !body.children.length) return;
-  const more = element('button', { textContent: 'Uses', onclick: () => showPanel(word.name) });
+  const more = element('button', { textContent: 'Uses', onclick: () => showPanel(word) });
   card.replaceChildren(...body.cloneNode(true).children);
   $('p', card).append(more);
   reader.append(card);
@@ -448,7 +455,8 @@ function createPanel() {
   return reader.appendChild(panel);
 }
 
-async function showPanel(name, takesFocus) {
+async function showPanel(wanted, takesFocus) {
+  const { name } = wanted;
   clearTimeout(cardTimer);
   card.remove();
   $$(':popover-open').forEach((popup) => popup.hidePopover());
@@ -457,7 +465,7 @@ async function showPanel(name, takesFocus) {
   highlight('uses', texts.flatMap((text) => wordsOf(text).words.filter((word) => word.name === name)));
   if (takesFocus) panel.focus({ preventScroll: true });
   panel.ariaBusy = true;
-  const body = await loadPanel(lookup(name, 'panel'));
+  const body = await loadPanel(lookup(wanted, 'panel'));
   if (!body) return;
   panel.ariaBusy = null;
   panel.lastChild.replaceChildren(...body.children);
@@ -469,7 +477,7 @@ async function showPanel(name, takesFocus) {
     if (link.pathname === here && revision === code.dataset.revision) link.href = link.hash;
   }
   if (document.activeElement === panel) $('a', panel)?.focus();
-  say($$('h2', panel).at(-1)?.textContent ?? panel.lastChild.textContent);
+  say($$('.certainty > summary', panel).map((group) => group.textContent).join(', ') || panel.lastChild.textContent);
 }
 
 const namesOf = (text) => (text ? wordsOf(text).words.filter((word) => !isIn(word, '.k, .c, .s, .hidden-char')) : []);
@@ -520,11 +528,11 @@ if (code) {
   card.addEventListener('click', (event) => event.target.closest('a') && card.remove());
   code.addEventListener('click', (event) => {
     const word = event.target.closest('.text') && getSelection().isCollapsed && wordUnder(event);
-    if (word && !isModified(event)) showPanel(word.name);
+    if (word && !isModified(event)) showPanel(word);
   });
   code.addEventListener('keydown', (event) => {
     if (isModified(event) || event.shiftKey || event.target.closest('.beside')) return;
-    if (event.key === 'Enter' && hasCursor) showPanel(pointed.name, true);
+    if (event.key === 'Enter' && hasCursor) showPanel(pointed, true);
     else if (event.key === 'Enter') moveCursor(firstName());
     else if (event.key.startsWith('Arrow') && hasCursor) moveCursor(nextName(pointed, event.key));
     else return;
@@ -533,7 +541,7 @@ if (code) {
   reader.addEventListener('submit', (event) => {
     if (!event.target.closest('#panel, #outline')) return;
     event.preventDefault();
-    showPanel(event.target.elements.q.value.trim(), true);
+    showPanel({ name: event.target.elements.q.value.trim() }, true);
   });
   addEventListener('keydown', (event) => {
     if (event.key !== 'Escape' || event.defaultPrevented || $(':popover-open, dialog[open]')) return;

@@ -39,6 +39,7 @@ pub static PAGES: &[Page] = pages![
     "http-api"
     "kubernetes"
     "languages"
+    "navigation"
     "observability"
     "packages"
     "query-compatibility"

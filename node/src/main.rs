@@ -20,6 +20,7 @@ mod grpc;
 mod help;
 mod http;
 mod mcp;
+mod scip;
 mod serve;
 mod slots;
 mod starting;

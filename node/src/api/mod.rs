@@ -10,6 +10,7 @@ pub mod credentials;
 mod decoded;
 pub mod history;
 pub mod links;
+pub mod navigation;
 pub mod problem;
 pub mod question;
 pub mod repos;

@@ -10,6 +10,7 @@ use super::cluster_args::{BackupArgs, ClusterArgs, NodeArgs, ShardArgs};
 pub use super::cluster_args::{StorageArgs, StorageCommand};
 use super::connect_args::ConnectArgs;
 use super::credential_args::CredentialArgs;
+use super::navigation_args::{PositionArgs, ScipArgs};
 use super::repo_args::SetArgs;
 use super::request_args::RequestArgs;
 use super::search_args::SearchArgs;
@@ -100,6 +101,14 @@ pub enum Command {
     Stop(ConfigArgs),
     /// Search the indexed repositories.
     Search(SearchArgs),
+    /// Find the definitions of the name at a position.
+    Definitions(PositionArgs),
+    /// Find the references to the name at a position.
+    References(PositionArgs),
+    /// Find the implementations of the name at a position, in a SCIP index.
+    Implementations(PositionArgs),
+    /// Upload, list and delete SCIP indexes, which make definitions and references exact.
+    Scip(ScipArgs),
     /// Manage what is indexed.
     Repo(RepoArgs),
     /// Request repositories and decide on requests.

@@ -54,7 +54,7 @@ pub fn answer() -> bool {
 /// Adds completion to the arguments that name a repository or a node.
 fn with_names(command: Command) -> Command {
     let command = command.mut_args(|argument| match argument.get_id().as_str() {
-        "repository" => argument.add(ArgValueCompleter::new(repositories)),
+        "repository" | "repo" => argument.add(ArgValueCompleter::new(repositories)),
         "node" | "to" | "lost" => argument.add(ArgValueCompleter::new(nodes)),
         _ => argument,
     });

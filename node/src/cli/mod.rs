@@ -22,6 +22,8 @@ mod listing;
 mod local_server;
 mod login;
 mod mcp;
+mod navigation;
+mod navigation_args;
 mod preview;
 mod print;
 pub mod progress;
@@ -31,6 +33,7 @@ pub mod repo_args;
 mod repos;
 mod request_args;
 mod requests;
+mod scip;
 mod search;
 mod search_args;
 mod server_args;
@@ -51,6 +54,7 @@ use self::args::{Cli, Command, ConfigCommand, ConfigCommandArgs};
 use self::client::ClientError;
 use self::cluster_args::ClusterCommand;
 use self::terminal::printable;
+use crate::api::navigation::Lookup;
 use crate::api::problem::ProblemBody;
 use crate::config::{self, ConfigError};
 use crate::serve::{self, ServeError, ServeOptions};
@@ -141,6 +145,10 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
         Command::Healthcheck(args) => block_on(local_server::healthcheck(&args)),
         Command::Stop(args) => block_on(local_server::stop(&args)),
         Command::Search(args) => block_on(search::run(&args)),
+        Command::Definitions(args) => block_on(navigation::run(Lookup::Definitions, &args)),
+        Command::References(args) => block_on(navigation::run(Lookup::References, &args)),
+        Command::Implementations(args) => block_on(navigation::run(Lookup::Implementations, &args)),
+        Command::Scip(args) => block_on(scip::run(&args)),
         Command::Repo(args) => block_on(repos::run(&args)),
         Command::Request(args) => block_on(requests::run(&args)),
         Command::Cluster(args) => match args.command {

@@ -78,6 +78,12 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/repos/{id}/commit", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/repos/{id}/commits", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/repos/{id}/diff", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/repos/{id}/scip", Requirement::For(Action::ReadRepository)),
+    ("POST", "/api/v1/repos/{id}/scip", Requirement::For(Action::ReindexRepository)),
+    ("DELETE", "/api/v1/repos/{id}/scip/{upload}", Requirement::For(Action::ReindexRepository)),
+    ("GET", "/api/v1/definitions", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/references", Requirement::For(Action::ReadRepository)),
+    ("GET", "/api/v1/implementations", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/usage", Requirement::For(Action::ViewUsage)),
     ("GET", "/api/v1/requests", Requirement::Callers),
     ("POST", "/api/v1/requests", Requirement::For(Action::RequestRepository)),
@@ -141,6 +147,10 @@ fn requirement(method: &Method, route: &str) -> Option<Requirement> {
 /// The signed-in visitor of a web page, on whose behalf the page calls the API.
 #[derive(Clone, Debug)]
 pub struct SignedIn(pub Arc<Caller>);
+
+/// Marks a request that is a step of another one, which the caller's limits have counted.
+#[derive(Clone, Copy, Debug)]
+pub struct Uncounted;
 
 /// Extracts the caller of a request.
 #[derive(Clone, Debug)]
@@ -252,7 +262,8 @@ pub async fn admit(
                     Err(failure) => return refused(&failure),
                 },
             };
-            match state.access.begin(&caller) {
+            let is_counted = request.extensions().get::<Uncounted>().is_none();
+            match if is_counted { state.access.begin(&caller) } else { Ok(None) } {
                 Ok(in_progress) => (caller, in_progress),
                 Err(exceeded) => return Problem::from(exceeded).into_response(),
             }

@@ -10,7 +10,7 @@ use axum::extract::Request;
 use axum::http::{Method, header};
 use tower::ServiceExt;
 
-use super::access::SignedIn;
+use super::access::{SignedIn, Uncounted};
 use super::blocking;
 use super::problem::Problem;
 use crate::api::links;
@@ -30,11 +30,17 @@ const MAX_ANSWER: usize = 256 << 20;
 pub struct InProcess {
     api: Router,
     caller: Arc<Caller>,
+    is_counted: bool,
 }
 
 impl InProcess {
     pub fn new(api: Router, caller: Arc<Caller>) -> Self {
-        Self { api, caller }
+        Self { api, caller, is_counted: true }
+    }
+
+    /// Exempts the requests from the caller's limits, for a handler that bounds them itself.
+    pub fn uncounted(self) -> Self {
+        Self { is_counted: false, ..self }
     }
 
     pub async fn file(
@@ -62,6 +68,9 @@ impl InProcess {
         let mut request = Request::builder().method(method).uri(uri);
         if body.is_some() {
             request = request.header(header::CONTENT_TYPE, "application/json");
+        }
+        if !self.is_counted {
+            request = request.extension(Uncounted);
         }
         let request = request.extension(SignedIn(Arc::clone(&self.caller)));
         let request = request.body(Body::from(body.unwrap_or_default()));

@@ -32,6 +32,7 @@ mod limits;
 pub mod listener;
 mod login;
 mod mixed;
+pub mod navigation;
 mod objects;
 mod openapi;
 pub mod operations;
@@ -43,6 +44,7 @@ pub mod related;
 pub mod repos;
 pub mod requests;
 mod restricted;
+mod scip;
 pub mod search;
 mod sourcegraph;
 pub mod starting;
@@ -71,6 +73,7 @@ use utoipa_axum::routes;
 use self::forward::{add_at_owner, to_owner};
 use self::guard::Guard;
 use crate::access::Access;
+use crate::api::navigation::MAX_UPLOAD_BYTES;
 use crate::cluster::Cluster;
 use crate::config::Config;
 use crate::first_pages::FirstPages;
@@ -99,6 +102,9 @@ pub struct AppState {
     pub forwards: Arc<Semaphore>,
     /// One permit for each file history that may be read.
     pub histories: Semaphore,
+    /// One permit for each SCIP index that may be converted.
+    pub uploads: Arc<Semaphore>,
+    pub navigation: navigation::Navigator,
     /// Recently renewed sign-ins of the command line.
     pub renewals: login::Renewals,
     pub stop: Stop,
@@ -141,6 +147,8 @@ impl AppState {
             parts,
             forwards,
             histories: Semaphore::new(history::CONCURRENT),
+            uploads: Arc::new(Semaphore::new(scip::CONCURRENT)),
+            navigation: navigation::Navigator::default(),
             renewals: login::Renewals::default(),
             stop,
             started,
@@ -168,7 +176,12 @@ fn described(state: &Arc<AppState>) -> OpenApiRouter<Arc<AppState>> {
         .routes(routes!(commits::commit))
         .routes(routes!(commits::commits))
         .routes(routes!(commits::diff))
+        .routes(routes!(scip::remove))
         .route_layer(from_fn_with_state(Arc::clone(state), to_owner));
+    let uploading = OpenApiRouter::new()
+        .routes(routes!(scip::upload))
+        .route_layer(from_fn_with_state(Arc::clone(state), to_owner))
+        .route_layer(DefaultBodyLimit::max(MAX_UPLOAD_BYTES));
     // Sourcegraph's clients compress request bodies.
     let compressed = OpenApiRouter::new()
         .routes(routes!(sourcegraph::graphql::sourcegraph_graphql))
@@ -176,9 +189,14 @@ fn described(state: &Arc<AppState>) -> OpenApiRouter<Arc<AppState>> {
     OpenApiRouter::with_openapi(openapi::document())
         .merge(adding)
         .merge(owned)
+        .merge(uploading)
         .merge(compressed)
         .routes(routes!(search::get_search, search::post_search))
         .routes(routes!(stream::stream))
+        .routes(routes!(navigation::definitions))
+        .routes(routes!(navigation::references))
+        .routes(routes!(navigation::implementations))
+        .routes(routes!(scip::list))
         .routes(routes!(repos::list))
         .routes(routes!(repos::events))
         .routes(routes!(archives::transitions))
@@ -242,9 +260,9 @@ pub fn router(
     let routes = routes
         .layer(axum::Extension(openapi::Document::new(&document)))
         .layer(from_fn_with_state(Arc::clone(&state), access::admit));
-    let pages = pages(routes.clone());
     let api = in_process::Routes(routes.clone().with_state(Arc::clone(&state)));
-    layered(routes.layer(axum::Extension(api)).merge(pages), state)
+    let routes = routes.layer(axum::Extension(api));
+    layered(routes.clone().merge(pages(routes)), state)
 }
 
 /// At this level, the page of a long source file is 2 % larger than at the default of 6, and takes

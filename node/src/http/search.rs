@@ -190,7 +190,7 @@ fn timeout_alert(request: &SearchRequest) -> Option<Alert> {
     })
 }
 
-fn within(name: &str, value: i64, low: u64, high: u64) -> Result<u64, Problem> {
+pub fn within(name: &str, value: i64, low: u64, high: u64) -> Result<u64, Problem> {
     u64::try_from(value).ok().filter(|value| (low..=high).contains(value)).ok_or_else(|| {
         Problem::parameter(name, format!("`{name}` must be from {low} to {high}, not {value}"))
     })

@@ -5,6 +5,7 @@ use std::fmt;
 use serde::de::DeserializeOwned;
 
 use crate::api::json;
+use crate::api::navigation::{Lookup, PositionParameters};
 use crate::api::problem::ProblemBody;
 use crate::api::search::SearchParameters;
 
@@ -25,6 +26,8 @@ pub enum Call {
     Folder(Location),
     /// The files of a repository that are not in the index.
     NotIndexed(String),
+    /// The places of the name at a position, with the parameters of the URL.
+    Position(Lookup, Vec<(String, String)>),
 }
 
 /// A path in a repository.
@@ -39,6 +42,14 @@ pub struct Location {
 }
 
 impl Call {
+    pub fn position(lookup: Lookup, position: &PositionParameters) -> Self {
+        let encoded = position.encoded();
+        Self::Position(
+            lookup,
+            url::form_urlencoded::parse(encoded.as_bytes()).into_owned().collect(),
+        )
+    }
+
     /// The parts of the URL's path.
     pub fn segments(&self) -> Vec<&str> {
         match self {
@@ -46,14 +57,16 @@ impl Call {
             Self::File(location) => vec!["api", "v1", "repos", &location.repository, "file"],
             Self::Folder(location) => vec!["api", "v1", "repos", &location.repository, "tree"],
             Self::NotIndexed(repository) => vec!["api", "v1", "repos", repository, "not-indexed"],
+            Self::Position(lookup, _) => vec!["api", "v1", lookup.as_str()],
         }
     }
 
     /// The parameters of the URL.
-    pub fn parameters(&self) -> Vec<(&'static str, &str)> {
+    pub fn parameters(&self) -> Vec<(&str, &str)> {
         match self {
             Self::Search(_) => Vec::new(),
             Self::NotIndexed(_) => vec![("limit", "1000")],
+            Self::Position(_, all) => all.iter().map(|(name, value)| (&**name, &**value)).collect(),
             Self::File(location) | Self::Folder(location) => {
                 let revision = location.revision.iter().map(|revision| ("rev", revision.as_str()));
                 [("path", location.path.as_str())].into_iter().chain(revision).collect()
@@ -65,7 +78,7 @@ impl Call {
     pub fn body(&self) -> Option<Vec<u8>> {
         match self {
             Self::Search(parameters) => Some(json(parameters)),
-            Self::File(_) | Self::Folder(_) | Self::NotIndexed(_) => None,
+            Self::File(_) | Self::Folder(_) | Self::NotIndexed(_) | Self::Position(..) => None,
         }
     }
 }

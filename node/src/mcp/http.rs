@@ -97,7 +97,7 @@ impl Api for CallerApi {
         answered.instrument(self.span.clone()).await.map_err(|problem| {
             let query = match &call {
                 Call::Search(parameters) => Some(parameters.q.as_str()),
-                Call::File(_) | Call::Folder(_) | Call::NotIndexed(_) => None,
+                Call::File(_) | Call::Folder(_) | Call::NotIndexed(_) | Call::Position(..) => None,
             };
             let problem =
                 ProblemBody { request_id: self.ids.request.clone(), ..problem.body().clone() };

@@ -17,6 +17,7 @@ mod follow_up;
 mod gaps;
 pub mod http;
 mod listing;
+mod positions;
 mod query;
 mod references;
 mod results;

@@ -18,6 +18,7 @@ use super::definitions::{definitions, split_list};
 use super::files;
 use super::follow_up::{with_owners_uses, with_uses};
 use super::listing::View;
+use super::positions;
 use super::query::file_qualifiers;
 use super::references::references;
 use super::rows::Context;
@@ -83,6 +84,12 @@ impl<A: Api> Tools<A> {
                 files::file(api, location, arguments.text("lines"), answer, from).await
             }
             Task::List => self.list(arguments, answer, from).await,
+            Task::Definitions | Task::References if arguments.text("at").is_some() => {
+                positions::at(api, tool.task, arguments, answer, from).await
+            }
+            Task::Definitions | Task::References if arguments.text("revision").is_some() => {
+                Err(Failure("`revision` needs `at`; use `rev:` in `filter`".to_owned()))
+            }
             Task::Definitions => {
                 let listing = definitions(api, lookup, answer, from).await?;
                 match arguments.then() {

@@ -10,6 +10,7 @@ use tokio::task::spawn_blocking;
 use super::answer::Answer;
 use super::api::{Api, Call, Failure, Location, ask};
 use super::rows::one_line;
+use crate::api::navigation::Place;
 use crate::api::repos::File;
 use crate::api::search::SearchResult;
 
@@ -120,32 +121,46 @@ impl Sources {
         result: &SearchResult,
         answer: &mut Answer,
     ) -> Option<Source> {
-        let language = result.language.as_deref().and_then(Language::from_name);
-        let language = language.filter(|language| Extractor::supports(*language))?;
         if result.page.is_some() || result.path_base64.is_some() {
             return None;
         }
+        let file = [&result.repository, &result.path, &result.commit];
+        self.of_file(api, file, result.language.as_deref(), answer).await
+    }
+
+    pub async fn of_place(
+        &mut self,
+        api: &impl Api,
+        place: &Place,
+        answer: &mut Answer,
+    ) -> Option<Source> {
+        let file = [&place.repository, &place.path, &place.commit];
+        self.of_file(api, file, place.language.as_deref(), answer).await
+    }
+
+    async fn of_file(
+        &mut self,
+        api: &impl Api,
+        file: [&String; 3],
+        language: Option<&str>,
+        answer: &mut Answer,
+    ) -> Option<Source> {
+        let language = language.and_then(Language::from_name);
+        let language = language.filter(|language| Extractor::supports(*language))?;
         if self.read == MAX_FILES {
             answer.note(format!("functions are named in the first {MAX_FILES} files only"));
             return None;
         }
         self.read += 1;
-        let source = fetch(api, result, language).await;
-        let path = one_line(&result.path);
+        let [repository, path, commit] = file.map(String::clone);
+        let location = Location { repository, path: path.clone(), revision: Some(commit) };
+        let source = fetch(api, location, language).await;
+        let path = one_line(&path);
         source.map_err(|error| answer.note(format!("no functions shown for {path}: {error}"))).ok()
     }
 }
 
-async fn fetch(
-    api: &impl Api,
-    result: &SearchResult,
-    language: Language,
-) -> Result<Source, Failure> {
-    let location = Location {
-        repository: result.repository.clone(),
-        path: result.path.clone(),
-        revision: Some(result.commit.clone()),
-    };
+async fn fetch(api: &impl Api, location: Location, language: Language) -> Result<Source, Failure> {
     let file: File = ask(api, Call::File(location)).await?;
     let parsed = spawn_blocking(move || Source::parse(language, file.content)).await;
     parsed.map_err(|error| Failure(format!("the parser failed: {error}")))?

@@ -85,6 +85,8 @@ const TOKENS: Argument = Argument {
 const CURSOR: Argument =
     text("cursor", "From a cut answer or file, to get its rest; keep the other arguments");
 const REVISION: Argument = text("revision", "Branch, tag or commit, such as main~3");
+const AT: Argument =
+    text("at", "`owner/name:path:LINE` that has the name: follows its imports, scopes and types");
 const FILTER: Argument = text("filter", "Such as `repo:owner/name lang:rust path:src/**`");
 
 /// All tools.
@@ -137,6 +139,8 @@ pub const TOOLS: [ToolSpec; 5] = [
                 A qualifier (type or package) must match exactly. Example: name `Parser::next, MAX_DEPTH`",
         arguments: &[
             required("name", "Names, qualified or not, between commas"),
+            AT,
+            REVISION,
             FILTER,
             CONTEXT,
             AFTER_DEFINITIONS,
@@ -147,10 +151,18 @@ pub const TOOLS: [ToolSpec; 5] = [
     ToolSpec {
         task: Task::References,
         name: "references",
-        description: "Find the lines that use a name, each below its enclosing function, without the definitions. Compares \
+        description: "Find the lines that use a name, each below its enclosing function, without the definitions. Without `at`, compares \
                 text, not types: `pkg.New` skips `other.New`; `Type.method` skips `Other.method` and files that never \
                 name `Type`. Example: name `parse_header`",
-        arguments: &[required("name", "A name, qualified or not"), FILTER, CONTEXT, TOKENS, CURSOR],
+        arguments: &[
+            required("name", "A name, qualified or not"),
+            AT,
+            REVISION,
+            FILTER,
+            CONTEXT,
+            TOKENS,
+            CURSOR,
+        ],
     },
 ];
 

@@ -54,6 +54,9 @@ pub struct FileParameters {
     /// The kind of page that the menu of branches links to.
     #[serde(default)]
     pub page: String,
+    /// The position of the name in `q`.
+    pub line: Option<u32>,
+    pub column: Option<u32>,
 }
 
 /// Serves the pages below `/r/`.

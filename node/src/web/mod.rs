@@ -36,6 +36,7 @@ mod names;
 mod open_search;
 mod outline;
 mod phrase;
+mod places;
 mod policies;
 mod preview;
 pub mod query;

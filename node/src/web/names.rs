@@ -1,21 +1,25 @@
-//! The definitions and uses of a name in a file. Both are found by name, the nearest first.
+//! The definitions and uses of a name in a file. Without its position, both are found by name, the
+//! nearest first.
 
 use std::cmp::Reverse;
 
-use aeterna_index::languages::{Language, detect};
-use aeterna_index::query::regex::escaped;
-use askama::Template;
+use aeterna_index::languages::detect;
 use axum::response::Response;
 
 use super::code::plain;
 use super::files::{FileParameters, tool};
 use super::frame::Html;
+use super::places::{
+    self, Card, Definition, Group, MAX_USES, MAX_USES_OF_FILE, Origin, Panel, Uses,
+};
 use super::query::filter;
 use super::scope::{self, Scope};
 use super::visitor::Visitor;
-use super::{filters, links, signature, text};
+use super::{links, signature};
+use crate::api::navigation::{Confidence, Lookup as Kind, Navigation, Place, PositionParameters};
 use crate::api::repos::Repository;
 use crate::api::search::SearchResult;
+use crate::http::navigation::{family, symbol, word};
 use crate::http::problem::Problem;
 
 /// Maximum length of a name, in bytes.
@@ -24,54 +28,6 @@ const MAX_NAME: usize = 200;
 const MAX_DEFINITIONS: usize = 8;
 /// Maximum number of files that one search returns.
 const MAX_FILES: u64 = 20;
-/// Maximum number of listed uses, in all files and in one.
-const MAX_USES: usize = 200;
-const MAX_USES_OF_FILE: usize = 40;
-/// Languages whose files use each other's definitions.
-const FAMILIES: &[&[&str]] = &[
-    &["C", "C++", "Objective-C", "Cuda"],
-    &["JavaScript", "TypeScript", "TSX"],
-    &["Java", "Kotlin", "Scala"],
-];
-
-struct Definition {
-    /// Such as `method of Cart`.
-    kind: String,
-    /// The path and line, after the repository if that is another one.
-    place: String,
-    link: String,
-    signature: Html,
-}
-
-struct Uses {
-    path: String,
-    link: String,
-    /// Numbers and texts of lines.
-    lines: Vec<(u32, Html)>,
-    has_more: bool,
-}
-
-/// The nearest definition, shown beside the name.
-#[derive(Template)]
-#[template(path = "name_card.html")]
-struct Card {
-    definitions: Vec<Definition>,
-}
-
-#[derive(Default, Template)]
-#[template(path = "name.html")]
-struct Panel {
-    action: String,
-    revision: String,
-    name: String,
-    definitions: Vec<Definition>,
-    has_more_definitions: bool,
-    uses: Vec<Uses>,
-    total: String,
-    notes: Vec<String>,
-    /// Titles and links of the complete searches.
-    searches: Vec<(&'static str, String)>,
-}
 
 /// A name, and the file in which it stands.
 struct Lookup<'a> {
@@ -105,50 +61,131 @@ pub async fn get(
     }
     let scope = Scope::new(&repository, &wanted.rev);
     let revision = if scope.is_substitute { scope.revision.clone() } else { wanted.rev.clone() };
-    let lookup = Lookup { visitor, scope, revision, path, languages: family(path), name };
+    let languages = family(detect(path, b""));
+    let lookup = Lookup { visitor, scope, revision, path, languages, name };
+    let origin = Origin {
+        repository: &repository.name,
+        revision: &wanted.rev,
+        path: &String::from_utf8_lossy(path),
+        searched: &lookup.revision,
+    };
+    let found = lookup.at(wanted, Kind::Definitions).await?;
     if wanted.part == "card" {
-        let (definitions, _) = lookup.definitions(1).await?;
-        return tool(visitor, &repository, wanted, title, &Card { definitions });
+        let card = match found {
+            Some(found) => Card {
+                definitions: best(&found).iter().map(|place| origin.definition(place)).collect(),
+                hover: found.hover.as_deref().map(places::hover),
+            },
+            None => Card { definitions: lookup.definitions(1).await?.0, hover: None },
+        };
+        return tool(visitor, &repository, wanted, title, &card);
     }
-    let ((mut definitions, gap), ()) =
-        tokio::try_join!(lookup.definitions(MAX_DEFINITIONS + 1), lookup.uses(&mut panel))?;
-    panel.notes.extend(gap);
-    panel.notes.dedup();
-    if lookup.scope.is_substitute {
-        panel.notes.push(format!("This commit is not indexed; {} was searched.", lookup.revision));
+    match found {
+        Some(found) => lookup.resolved(wanted, &origin, found, &mut panel).await?,
+        None => lookup.by_name(&repository, &mut panel).await?,
     }
-    if repository.symbols != "ready" {
-        panel.notes.push("The definitions of this repository are still being indexed.".to_owned());
-    }
-    panel.has_more_definitions = definitions.len() > MAX_DEFINITIONS;
-    definitions.truncate(MAX_DEFINITIONS);
-    let searches = vec![
-        ("All definitions", links::search(&lookup.defined())),
-        ("Uses in this repository", links::search(&lookup.within(&lookup.used()))),
-        ("Uses in all repositories", links::search(&lookup.used())),
-    ];
-    tool(visitor, &repository, wanted, title, &Panel { definitions, searches, ..panel })
+    tool(visitor, &repository, wanted, title, &Panel { searches: lookup.searches(), ..panel })
 }
 
-/// Returns the language of a file, and those related to it.
-fn family(path: &[u8]) -> Vec<&'static str> {
-    let Some(language) = detect(path, b"").map(Language::name) else { return Vec::new() };
-    let family = FAMILIES.iter().find(|family| family.contains(&language));
-    family.map_or_else(|| vec![language], |family| family.to_vec())
+/// Returns the most certain places.
+fn best(found: &Navigation) -> &[Place] {
+    let mut groups = found.results.chunk_by(|one, next| one.confidence == next.confidence);
+    groups.next().unwrap_or_default()
 }
 
 impl Lookup<'_> {
     fn defined(&self) -> String {
-        format!("sym:/^{}$/ case:yes", escaped(self.name))
+        format!("{} case:yes", symbol(self.name))
     }
 
     fn used(&self) -> String {
-        let edge = |character: Option<char>| match character {
-            Some(character) if character.is_alphanumeric() || character == '_' => "\\b",
-            _ => "",
+        format!("{} case:yes", word(self.name))
+    }
+
+    fn searches(&self) -> Vec<(&'static str, String)> {
+        vec![
+            ("All definitions", links::search(&self.defined())),
+            ("Uses in this repository", links::search(&self.within(&self.used()))),
+            ("Uses in all repositories", links::search(&self.used())),
+        ]
+    }
+
+    /// Asks the API about the name at the position of the request. Returns `None` if it has no
+    /// position, or if there is no name in the code, as in a comment.
+    async fn at(&self, wanted: &FileParameters, kind: Kind) -> Result<Option<Navigation>, Problem> {
+        let (Some(line), Ok(path)) = (wanted.line, str::from_utf8(self.path)) else {
+            return Ok(None);
         };
-        let (start, end) = (edge(self.name.chars().next()), edge(self.name.chars().next_back()));
-        format!("content:/{start}{}{end}/ case:yes", escaped(self.name))
+        let position = PositionParameters {
+            repo: self.scope.repository.clone(),
+            path: path.to_owned(),
+            rev: Some(wanted.rev.clone()),
+            line,
+            column: wanted.column,
+            name: Some(self.name.to_owned()),
+            context: (kind != Kind::References).then_some(signature::CONTEXT as u32),
+            files: None,
+        };
+        let uri = format!("/api/v1/{}?{}", kind.as_str(), position.encoded());
+        match self.visitor.get::<Navigation>(&uri).await {
+            Err(problem) if problem.body().code == "file-too-large" => Ok(None),
+            answer => answer.map(|answer| Some(answer).filter(|answer| answer.name.is_some())),
+        }
+    }
+
+    /// Fills the panel for the name at the position of the request.
+    async fn resolved(
+        &self,
+        wanted: &FileParameters,
+        origin: &Origin<'_>,
+        found: Navigation,
+        panel: &mut Panel,
+    ) -> Result<(), Problem> {
+        let references = self.at(wanted, Kind::References).await?.unwrap_or_default();
+        let implementations = match found.exact {
+            true => self.at(wanted, Kind::Implementations).await?.unwrap_or_default(),
+            false => Navigation::default(),
+        };
+        panel.method = match found.results.first().map(|place| place.confidence) {
+            Some(Confidence::Sure) if found.exact => "from SCIP",
+            best => best.map_or("", Confidence::label),
+        };
+        panel.hover = found.hover.as_deref().map(places::hover);
+        let listed = |places: &[Place]| {
+            let shown = places.iter().take(MAX_DEFINITIONS).map(|place| origin.definition(place));
+            (shown.collect(), places.len() > MAX_DEFINITIONS)
+        };
+        (panel.definitions, panel.has_more_definitions) = listed(best(&found));
+        (panel.implementations, panel.has_more_implementations) = listed(&implementations.results);
+        panel.groups = origin.groups(&references, &self.used());
+        for gap in [found, references, implementations].into_iter().flat_map(|one| one.skipped) {
+            let note = format!("Incomplete: {}.", gap.message);
+            if !panel.notes.contains(&note) {
+                panel.notes.push(note);
+            }
+        }
+        Ok(())
+    }
+
+    /// Fills the panel with all that has the name.
+    async fn by_name(&self, repository: &Repository, panel: &mut Panel) -> Result<(), Problem> {
+        let ((mut definitions, gap), ()) =
+            tokio::try_join!(self.definitions(MAX_DEFINITIONS + 1), self.uses(panel))?;
+        panel.notes.extend(gap);
+        panel.notes.dedup();
+        if self.scope.is_substitute {
+            panel
+                .notes
+                .push(format!("This commit is not indexed; {} was searched.", self.revision));
+        }
+        if repository.symbols != "ready" {
+            let note = "The definitions of this repository are still being indexed.";
+            panel.notes.push(note.to_owned());
+        }
+        panel.has_more_definitions = definitions.len() > MAX_DEFINITIONS;
+        definitions.truncate(MAX_DEFINITIONS);
+        (panel.method, panel.definitions) = ("by name, nearest first", definitions);
+        Ok(())
     }
 
     fn within(&self, query: &str) -> String {
@@ -204,10 +241,7 @@ impl Lookup<'_> {
             let line = symbol.range.start.line;
             let at = line.saturating_sub(chunk.start.line) as usize;
             let definition = Definition {
-                kind: match &symbol.container {
-                    Some(container) => format!("{} of {container}", symbol.kind),
-                    None => symbol.kind.clone(),
-                },
+                kind: places::kind(&symbol.kind, symbol.container.as_deref()),
                 place: format!("{place}:{line}"),
                 link: format!("{page}#L{line}"),
                 signature: signature::of(&chunk.content, at, language),
@@ -222,14 +256,12 @@ impl Lookup<'_> {
         let [file, folder, all] = self.widening(&self.used()).map(search);
         let (file, folder, all) = tokio::try_join!(file, folder, all)?;
         panel.notes.extend(scope::gap(&all));
-        let lines = text::counted(all.stats.line_count, "line", "lines");
-        let files = text::counted(all.stats.document_count, "file", "files");
-        panel.total = format!("{lines} in {files}");
+        let total = places::total(all.stats.line_count, all.stats.document_count);
         let results = [file.results, folder.results, all.results].concat();
-        let mut left = MAX_USES;
+        let (mut files, mut left) = (Vec::<Uses>::new(), MAX_USES);
         for result in self.nearest_first(results) {
             let link = links::with_query(&self.page(&result), &self.used());
-            if left == 0 || panel.uses.iter().any(|known| known.link == link) {
+            if left == 0 || files.iter().any(|known| known.link == link) {
                 continue;
             }
             let language = result.language.as_deref().unwrap_or_default();
@@ -240,8 +272,10 @@ impl Lookup<'_> {
             let lines: Vec<(u32, Html)> = shown.collect();
             left -= lines.len();
             let has_more = all.next().is_some() || result.ranges_cut;
-            panel.uses.push(Uses { path: result.path.clone(), link, lines, has_more });
+            files.push(Uses { path: result.path.clone(), link, lines, has_more });
         }
+        let has_more = (files.len() as u64) < all.stats.document_count.value;
+        panel.groups = vec![Group { title: "Same name", total, files, is_open: true, has_more }];
         Ok(())
     }
 

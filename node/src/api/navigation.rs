@@ -1,0 +1,222 @@
+//! Definitions, references and implementations of the name at a position, and SCIP uploads.
+
+use aeterna_repo::catalog::scip::Upload;
+use aeterna_syntax::navigation as syntax;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::search::Skipped;
+use super::time_of;
+
+/// A position in a file.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct PositionParameters {
+    /// Id, name or URL of the repository.
+    pub repo: String,
+    /// Path from the repository's root.
+    pub path: String,
+    /// Branch, tag or commit; the default branch when missing.
+    pub rev: Option<String>,
+    /// 1-based line.
+    #[param(minimum = 1)]
+    pub line: u32,
+    /// 1-based code point in the line; required without `name`.
+    #[param(minimum = 1)]
+    pub column: Option<u32>,
+    /// The name to look up: its first occurrence in the line, or the one nearest to `column`.
+    pub name: Option<String>,
+    /// Lines of context above and below each result; default 0.
+    #[param(maximum = 20)]
+    pub context: Option<u32>,
+    /// Maximum number of files with results; default 100.
+    #[param(minimum = 1, maximum = 1000)]
+    pub files: Option<u32>,
+}
+
+impl PositionParameters {
+    /// Parses `owner/name:path:line`.
+    pub fn of_line(text: &str) -> Option<Self> {
+        let (repo, rest) = text.split_once(':')?;
+        let (path, line) = rest.rsplit_once(':')?;
+        let (repo, path) = (repo.to_owned(), path.to_owned());
+        Some(Self { repo, path, line: line.parse().ok()?, ..Self::default() })
+    }
+
+    /// Returns the parameters as a URL has them.
+    pub fn encoded(&self) -> String {
+        // This cannot fail: all fields are texts or numbers.
+        serde_urlencoded::to_string(self).unwrap_or_default()
+    }
+}
+
+/// What is looked up for a name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lookup {
+    Definitions,
+    References,
+    Implementations,
+}
+
+impl Lookup {
+    /// Returns the last segment of the route.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Definitions => "definitions",
+            Self::References => "references",
+            Self::Implementations => "implementations",
+        }
+    }
+}
+
+/// The places that belong to a name.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Navigation {
+    /// The name at the position; null if there is none, as in a comment or a keyword.
+    pub name: Option<String>,
+    /// Whether an uploaded SCIP index knows the name.
+    pub exact: bool,
+    /// Signature and documentation from that index, in Markdown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hover: Option<String>,
+    /// The places, ordered by `confidence`.
+    pub results: Vec<Place>,
+    /// Whether nothing was left out.
+    pub complete: bool,
+    /// What was left out and why: the reasons of a search, `limitReached`, `requestFailed`,
+    /// `notPermitted` and
+    /// `noScipIndex`.
+    pub skipped: Vec<Skipped>,
+}
+
+/// How certain it is that a place belongs to the name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum Confidence {
+    /// Scopes, imports and declared types, or a SCIP index, lead there.
+    Sure,
+    /// It fits, but a step was guessed.
+    Likely,
+    /// Only the name is the same.
+    SameName,
+}
+
+impl Confidence {
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Sure => "sure",
+            Self::Likely => "likely",
+            Self::SameName => "same name",
+        }
+    }
+}
+
+impl From<syntax::Confidence> for Confidence {
+    fn from(confidence: syntax::Confidence) -> Self {
+        match confidence {
+            syntax::Confidence::Sure => Self::Sure,
+            syntax::Confidence::Likely => Self::Likely,
+            syntax::Confidence::SameName => Self::SameName,
+        }
+    }
+}
+
+/// A name in a file.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Place {
+    /// Name of the repository.
+    pub repository: String,
+    /// The branch, tag or commit that was read.
+    pub revision: String,
+    /// Commit of the revision.
+    pub commit: String,
+    /// Path from the repository's root.
+    pub path: String,
+    /// Linguist's name of the language.
+    pub language: Option<String>,
+    /// 1-based line.
+    pub line: u32,
+    /// 1-based code point in the line.
+    pub column: u32,
+    /// Column after the name; equal to `column` if the place is a whole file, such as a module.
+    pub end_column: u32,
+    /// How certain the place is.
+    pub confidence: Confidence,
+    /// Whether the name is defined here.
+    pub is_definition: bool,
+    /// Kind of a definition, such as `method`, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<String>,
+    /// Enclosing symbol of a definition, such as the type of a method.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub container: Option<String>,
+    /// The line. A long one is cut around the name, and has `…` there.
+    pub text: String,
+    /// The lines above, with `context`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub before: Vec<String>,
+    /// The lines below, with `context`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<String>,
+}
+
+impl Place {
+    pub fn is_in_file_of(&self, other: &Self) -> bool {
+        self.repository == other.repository && self.path == other.path
+    }
+}
+
+/// An uploaded SCIP index.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ScipUpload {
+    /// Id.
+    pub id: String,
+    /// The commit that the indexer has read.
+    pub commit: String,
+    /// The folder in which the indexer ran; empty for the repository's root.
+    pub root: String,
+    /// Name of the indexer.
+    pub indexer: String,
+    /// Number of files.
+    pub files: u64,
+    /// Size of these files.
+    pub text_bytes: u64,
+    /// Size in the database.
+    pub stored_bytes: u64,
+    /// When it was uploaded.
+    pub created_at: String,
+}
+
+impl From<Upload> for ScipUpload {
+    fn from(upload: Upload) -> Self {
+        let Upload { id, commit, root, indexer, files, text_bytes, stored_bytes, .. } = upload;
+        let (id, created_at) = (id.to_string(), time_of(upload.created_at));
+        Self { id, commit, root, indexer, files, text_bytes, stored_bytes, created_at }
+    }
+}
+
+/// The outcome of an upload.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ScipUploaded {
+    /// What was stored.
+    pub upload: ScipUpload,
+    /// Number of files that the commit lacks, that have another text there, or that are too large.
+    pub skipped_files: u64,
+    /// The first ten of them.
+    pub skipped_paths: Vec<String>,
+}
+
+/// The SCIP indexes of a repository.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ScipUploads {
+    /// The newest first.
+    pub uploads: Vec<ScipUpload>,
+}
+
+/// Maximum size of an upload's body. It must fit into a message between nodes.
+pub const MAX_UPLOAD_BYTES: usize = 48 << 20;

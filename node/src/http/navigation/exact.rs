@@ -1,0 +1,274 @@
+//! What uploaded SCIP indexes know about the files of a lookup.
+
+use std::any::Any;
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::io;
+use std::ops::Range;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use aeterna_repo::ManagerError;
+use aeterna_repo::catalog::scip::Upload;
+use aeterna_syntax::navigation::FileId;
+use prost::Message;
+use uuid::Uuid;
+
+use super::source::Source;
+use super::workspace::Workspace;
+use crate::scip::format::{
+    Directory, FileBlock, Occurrence, Symbol, SymbolBlock, VERSION, content_key, unpack,
+};
+
+/// Estimated memory of a block for each byte of its message.
+const MEMORY_PER_BYTE: usize = 6;
+const MAX_DEFINITIONS_IN_FILE: usize = 100;
+
+/// The upload and number of a block.
+pub type BlockKey = (Uuid, u32);
+pub type Block = Arc<dyn Any + Send + Sync>;
+
+/// A directory, with its files sorted by path.
+struct Listing {
+    directory: Directory,
+    by_path: Vec<u32>,
+}
+
+impl Listing {
+    fn new(directory: Directory) -> Self {
+        let mut by_path: Vec<u32> = (0..directory.paths.len() as u32).collect();
+        by_path.sort_by_key(|file| &directory.paths[*file as usize]);
+        Self { directory, by_path }
+    }
+
+    /// Returns the number of a file, if the index was made from this content.
+    fn number(&self, path: &str, source: &Source) -> Option<u32> {
+        let Directory { paths, contents, .. } = &self.directory;
+        let at = self.by_path.binary_search_by_key(&path, |file| paths[*file as usize].as_str());
+        let file = self.by_path[at.ok()?];
+        (*contents.get(file as usize)? == content_key(&source.object)).then_some(file)
+    }
+}
+
+/// An upload of a root.
+#[derive(Clone)]
+struct Index {
+    root: u32,
+    upload: Rc<Upload>,
+    listing: Arc<Listing>,
+}
+
+impl Index {
+    fn files(&self, numbers: &[u32]) -> Vec<FileId> {
+        let paths = numbers.iter().filter_map(|at| self.listing.directory.paths.get(*at as usize));
+        paths.map(|path| FileId { root: self.root, path: path.as_str().into() }).collect()
+    }
+}
+
+/// A symbol of an index.
+#[derive(Clone)]
+pub struct Known {
+    index: Index,
+    number: u32,
+    block: Arc<Vec<Symbol>>,
+    at: usize,
+}
+
+impl Known {
+    pub fn symbol(&self) -> &Symbol {
+        &self.block[self.at]
+    }
+
+    pub fn defining_files(&self) -> Vec<FileId> {
+        self.index.files(&self.symbol().defining_files)
+    }
+
+    pub fn using_files(&self) -> Vec<FileId> {
+        self.index.files(&self.symbol().using_files)
+    }
+
+    /// Symbols of two indexes are the same if only their versions differ, unless each index has its
+    /// own definition: unrelated packages can have the same name.
+    fn is(&self, other: &Self) -> bool {
+        if self.index.upload.id == other.index.upload.id {
+            return self.number == other.number;
+        }
+        let is_alike = self.symbol().key != 0 && self.symbol().key == other.symbol().key;
+        is_alike && {
+            let (own, others) = (self.defining_files(), other.defining_files());
+            own.is_empty() || others.is_empty() || own.iter().any(|file| others.contains(file))
+        }
+    }
+}
+
+/// A word that an index knows.
+pub struct Word {
+    pub range: Range<u32>,
+    /// Whether it stands for one of the wanted symbols, and whether it defines that.
+    pub is_wanted: bool,
+    pub is_definition: bool,
+}
+
+type Document = Rc<(Index, Vec<Occurrence>)>;
+
+pub struct Indexes<'a> {
+    workspace: &'a Workspace,
+    /// The uploads of each root, in the order in which they are tried.
+    uploads: RefCell<HashMap<u32, Rc<[Rc<Upload>]>>>,
+    documents: RefCell<HashMap<FileId, Option<Document>>>,
+}
+
+impl<'a> Indexes<'a> {
+    pub fn new(workspace: &'a Workspace) -> Self {
+        Self { workspace, uploads: RefCell::default(), documents: RefCell::default() }
+    }
+
+    fn uploads(&self, number: u32) -> Rc<[Rc<Upload>]> {
+        let list = || {
+            let (root, catalog) =
+                (self.workspace.root(number), self.workspace.state.manager.catalog());
+            let listed = self.workspace.wait(async {
+                Ok(catalog.scip_uploads(root.repository.id).await.map_err(ManagerError::from)?)
+            });
+            let mut uploads = listed.unwrap_or_default();
+            uploads.sort_by_key(|upload| upload.commit != root.commit);
+            uploads.into_iter().map(Rc::new).collect()
+        };
+        Rc::clone(self.uploads.borrow_mut().entry(number).or_insert_with(list))
+    }
+
+    fn block<M: Message + Default, T: Send + Sync + 'static>(
+        &self,
+        key: BlockKey,
+        prepare: impl FnOnce(M) -> T,
+    ) -> Option<Arc<T>> {
+        let state = &self.workspace.state;
+        if let Some(block) = state.navigation.blocks.get(&key) {
+            return block.downcast().ok();
+        }
+        let stored = self.workspace.wait(async {
+            Ok(state
+                .manager
+                .catalog()
+                .scip_block(key.0, key.1)
+                .await
+                .map_err(ManagerError::from)?)
+        })?;
+        let stored = stored.ok_or_else(|| io::Error::other("it was deleted"));
+        let unpacked = stored.and_then(|stored| unpack::<M>(&stored));
+        let (message, bytes) = unpacked.map_err(|error| self.unreadable(key.0, &error)).ok()?;
+        let block = Arc::new(prepare(message));
+        state.navigation.blocks.put(key, Arc::clone(&block) as Block, bytes * MEMORY_PER_BYTE);
+        Some(block)
+    }
+
+    fn unreadable(&self, upload: Uuid, reason: &dyn std::fmt::Display) {
+        let message = format!("a SCIP index cannot be read: {reason}");
+        self.workspace.gap("requestFailed", &message, Some(&upload.to_string()));
+    }
+
+    fn occurrences(&self, index: &Index, path: &str, source: &Source) -> Option<Vec<Occurrence>> {
+        let (block, at) = Directory::file_block(index.listing.number(path, source)?);
+        let block = self.block((index.upload.id, block), |block: FileBlock| block)?;
+        block.files.get(at)?.decode(&source.text)
+    }
+
+    /// Returns the occurrences of a file from the first index that has its path and content.
+    fn document(&self, file: &FileId) -> Option<Document> {
+        let find = || {
+            self.uploads(file.root).iter().find_map(|upload| {
+                file.path.strip_prefix(&upload.root)?;
+                let listing = self.block((upload.id, 0), Listing::new)?;
+                if listing.directory.version != VERSION {
+                    self.unreadable(upload.id, &"a later release has stored it");
+                    return None;
+                }
+                let index = Index { root: file.root, upload: Rc::clone(upload), listing };
+                let source = self.workspace.source(file)?;
+                let occurrences = self.occurrences(&index, &file.path, &source)?;
+                Some(Rc::new((index, occurrences)))
+            })
+        };
+        self.documents.borrow_mut().entry(file.clone()).or_insert_with(find).clone()
+    }
+
+    fn known(&self, index: &Index, number: u32) -> Option<Known> {
+        let (block, at) = index.listing.directory.symbol_block(number);
+        let block = self.block((index.upload.id, block), |block: SymbolBlock| block.decode())?;
+        (at < block.len()).then(|| Known { index: index.clone(), number, block, at })
+    }
+
+    /// Returns the word at an offset, with its symbols.
+    pub fn at(&self, file: &FileId, offset: u32) -> Option<(Range<u32>, Vec<Known>)> {
+        let document = self.document(file)?;
+        let (index, occurrences) = &*document;
+        let here = occurrences.iter().filter(|one| one.range.contains(&offset));
+        let range = here.clone().next()?.range.clone();
+        let symbols: Vec<Known> =
+            here.filter_map(|one| self.known(index, one.meaning.symbol)).collect();
+        (!symbols.is_empty()).then_some((range, symbols))
+    }
+
+    /// Returns the known words of a file that have this text or a wanted symbol, in order.
+    pub fn words(&self, file: &FileId, name: &str, wanted: &[Known]) -> Option<Vec<Word>> {
+        let (document, source) = (self.document(file)?, self.workspace.source(file)?);
+        let (index, occurrences) = &*document;
+        let own = wanted.iter().filter(|known| known.index.upload.id == index.upload.id);
+        let own: Vec<u32> = own.map(|known| known.number).collect();
+        let mut verdicts = HashMap::new();
+        let mut words = Vec::new();
+        for same_word in occurrences.chunk_by(|one, next| one.range == next.range) {
+            let range = same_word[0].range.clone();
+            let has_name = source.slice(&range) == name;
+            let mut word = Word { range, is_wanted: false, is_definition: false };
+            for Occurrence { meaning, .. } in same_word {
+                let is_alike = || {
+                    let known = self.known(index, meaning.symbol);
+                    known.is_some_and(|known| wanted.iter().any(|one| one.is(&known)))
+                };
+                if own.contains(&meaning.symbol)
+                    || (has_name && *verdicts.entry(meaning.symbol).or_insert_with(is_alike))
+                {
+                    word.is_wanted = true;
+                    word.is_definition |= meaning.is_definition;
+                }
+            }
+            if has_name || word.is_wanted {
+                words.push(word);
+            }
+        }
+        Some(words)
+    }
+
+    /// Returns where a file of the symbol's index defines it. In a file that has changed since, the
+    /// lines of these definitions are looked for.
+    pub fn definitions_in(&self, known: &Known, file: &FileId) -> Vec<Range<u32>> {
+        let find = || {
+            let (now, index) = (self.workspace.source(file)?, &known.index);
+            let then = match index.listing.number(&file.path, &now) {
+                Some(_) => Arc::clone(&now),
+                None => {
+                    let read = self.workspace.read(file, &index.upload.commit);
+                    self.workspace.wait(async { Ok(read.await) })??
+                }
+            };
+            let mut found = self.occurrences(index, &file.path, &then)?;
+            found.retain(|one| one.meaning.symbol == known.number && one.meaning.is_definition);
+            if found.is_empty() {
+                // A module is defined by its whole file.
+                return Some(std::iter::once(0..0).collect());
+            }
+            let ranges = found.into_iter().map(|one| one.range).take(MAX_DEFINITIONS_IN_FILE);
+            Some(match Arc::ptr_eq(&now, &then) {
+                true => ranges.collect(),
+                false => ranges.filter_map(|range| then.moved_to(&now, &range)).collect(),
+            })
+        };
+        find().unwrap_or_default()
+    }
+
+    pub fn implementations(&self, known: &Known) -> impl Iterator<Item = Known> {
+        let numbers = known.symbol().implementations.iter();
+        numbers.filter_map(|number| self.known(&known.index, *number))
+    }
+}

@@ -1,0 +1,84 @@
+//! The text of a file, with its names and lines.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use aeterna_syntax::languages::{Language, detect};
+use aeterna_syntax::navigation::ParsedFile;
+
+/// Maximum number of bytes of a line that are returned after the start of a name, and before it.
+const MAX_AFTER: usize = 300;
+const MAX_BEFORE: usize = 200;
+/// Estimated memory of a source besides its text, lines and names.
+const SOURCE_BYTES: usize = 512;
+
+pub struct Source {
+    pub text: String,
+    /// Git object id.
+    pub object: String,
+    pub language: Option<Language>,
+    /// `None` if the language is unknown, or the parser gave up.
+    pub parsed: Option<Arc<ParsedFile>>,
+    line_starts: Vec<u32>,
+}
+
+impl Source {
+    pub fn parse(path: &str, object: String, text: String) -> Self {
+        let language = detect(path.as_bytes(), text.as_bytes());
+        let parsed = language.and_then(|one| ParsedFile::parse(one, text.as_bytes()).ok());
+        let starts = text.match_indices('\n').map(|(at, _)| at as u32 + 1);
+        let starts = starts.filter(|start| (*start as usize) < text.len());
+        let line_starts = std::iter::once(0).chain(starts).collect();
+        Self { text, object, language, parsed: parsed.map(Arc::new), line_starts }
+    }
+
+    /// Returns the bytes of memory.
+    pub fn size(&self) -> usize {
+        let parsed = self.parsed.as_ref().map_or(0, |parsed| parsed.size());
+        SOURCE_BYTES + self.text.len() + size_of_val(self.line_starts.as_slice()) + parsed
+    }
+
+    pub fn lines(&self) -> usize {
+        self.line_starts.len()
+    }
+
+    /// Returns the offset and the text of a 1-based line.
+    pub fn line(&self, number: u32) -> Option<(u32, &str)> {
+        let start = *self.line_starts.get((number as usize).checked_sub(1)?)?;
+        let end = self.line_starts.get(number as usize).map_or(self.text.len(), |at| *at as usize);
+        Some((start, self.text[start as usize..end].trim_end_matches(['\r', '\n'])))
+    }
+
+    pub fn slice(&self, range: &Range<u32>) -> &str {
+        self.text.get(range.start as usize..range.end as usize).unwrap_or_default()
+    }
+
+    /// Returns the 1-based line and column of an offset.
+    pub fn position(&self, offset: u32) -> (u32, u32) {
+        let line = self.line_starts.partition_point(|start| *start <= offset);
+        let before = self.slice(&(self.line_starts[line - 1]..offset));
+        (line as u32, before.chars().count() as u32 + 1)
+    }
+
+    /// Returns a line, or its part around an offset.
+    pub fn excerpt(&self, number: u32, around: u32) -> Option<String> {
+        let (start, line) = self.line(number)?;
+        let at = around.saturating_sub(start) as usize;
+        let first = line.floor_char_boundary(at.saturating_sub(MAX_BEFORE));
+        let end = line.floor_char_boundary(at + MAX_AFTER);
+        let mark = |is_cut| if is_cut { "…" } else { "" };
+        Some(format!("{}{}{}", mark(first > 0), &line[first..end], mark(end < line.len())))
+    }
+
+    /// Finds a range in another version of the file, if its line is as frequent in both.
+    pub fn moved_to(&self, other: &Self, range: &Range<u32>) -> Option<Range<u32>> {
+        let (start, text) = self.line(self.position(range.start).0)?;
+        let copies = |source: &Self| -> Vec<u32> {
+            let lines = (1..).map_while(|number| source.line(number));
+            lines.filter(|(_, line)| *line == text).map(|(start, _)| start).collect()
+        };
+        let (old, new) = (copies(self), copies(other));
+        let index = old.iter().position(|at| *at == start).filter(|_| old.len() == new.len())?;
+        Some(new[index] + (range.start - start)..new[index] + (range.end - start))
+    }
+}

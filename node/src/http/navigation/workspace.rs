@@ -1,0 +1,354 @@
+//! The repositories and files of one lookup. They are searched and read through the API, on behalf
+//! of the caller, so permissions and the owners of shards are those of any other request.
+//!
+//! All methods block. A failure does not end the lookup: it becomes a gap in the answer.
+
+use std::cell::{Cell, RefCell};
+use std::collections::HashMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_access::{Action, Caller};
+use aeterna_index::RepositoryId;
+use aeterna_index::query::regex::escaped;
+use aeterna_index::query::{in_slashes, quoted};
+use aeterna_repo::{Readiness, Repository};
+use aeterna_syntax::navigation::{FileId, Files, MAX_FILE_BYTES, ParsedFile, Search, distance};
+use axum::http::{Method, StatusCode};
+use futures_util::{StreamExt, stream};
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep_until};
+use tokio_util::sync::CancellationToken;
+
+use super::source::Source;
+use crate::api::json;
+use crate::api::question::SearchMode;
+use crate::api::search::{SearchAnswer, SearchParameters, SearchResult, Skipped};
+use crate::http::access::resource_of;
+use crate::http::in_process::InProcess;
+use crate::http::problem::Problem;
+use crate::http::{AppState, blocking};
+
+/// Time after which a lookup makes no further request.
+const DEADLINE: Duration = Duration::from_secs(20);
+/// Maximum memory of the files of one lookup.
+const MAX_HELD_BYTES: usize = 96 << 20;
+const READ_AT_ONCE: usize = 4;
+/// Number of results among which the nearest ones are chosen.
+const NEAREST_AMONG: usize = 100;
+const MAX_ITEMS_OF_GAP: usize = 10;
+/// The root of the repository that the lookup starts in.
+pub const HOME: u32 = 0;
+
+/// The repository, path and object id of a file. A repository may name an object that only another
+/// one has, so the id alone is not enough.
+pub type SourceKey = (RepositoryId, Arc<str>, String);
+
+/// A repository at the revision that is searched.
+pub struct Root {
+    pub repository: Repository,
+    pub revision: String,
+    pub commit: String,
+}
+
+pub struct Workspace {
+    pub state: Arc<AppState>,
+    caller: Arc<Caller>,
+    api: InProcess,
+    runtime: Handle,
+    cancel: CancellationToken,
+    deadline: Instant,
+    roots: RefCell<Vec<Rc<Root>>>,
+    /// The roots by id; `None` if the repository cannot be read.
+    numbers: RefCell<HashMap<String, Option<u32>>>,
+    /// The object id of each file that a search has found, and a commit that has it.
+    found: RefCell<HashMap<FileId, (String, String)>>,
+    sources: RefCell<HashMap<FileId, Option<Arc<Source>>>>,
+    held_bytes: Cell<usize>,
+    gaps: RefCell<Vec<Skipped>>,
+}
+
+/// The files that a search has found.
+#[derive(Default)]
+pub struct Found {
+    pub files: Vec<FileId>,
+    pub has_more: bool,
+}
+
+impl Workspace {
+    pub fn new(
+        state: Arc<AppState>,
+        caller: Arc<Caller>,
+        api: InProcess,
+        home: Root,
+        cancel: CancellationToken,
+    ) -> Self {
+        Self {
+            state,
+            caller,
+            api,
+            runtime: Handle::current(),
+            cancel,
+            deadline: Instant::now() + DEADLINE,
+            numbers: RefCell::new([(home.repository.id.to_string(), Some(HOME))].into()),
+            roots: RefCell::new(vec![Rc::new(home)]),
+            found: RefCell::default(),
+            sources: RefCell::default(),
+            held_bytes: Cell::new(0),
+            gaps: RefCell::default(),
+        }
+    }
+
+    pub fn root(&self, number: u32) -> Rc<Root> {
+        Rc::clone(&self.roots.borrow()[number as usize])
+    }
+
+    /// Notes why the answer may lack results.
+    pub fn gap(&self, reason: &str, message: &str, item: Option<&str>) {
+        let items = item.map(str::to_owned).into_iter().collect();
+        self.add_gap(Skipped { reason: reason.to_owned(), message: message.to_owned(), items });
+    }
+
+    pub fn limit_reached(&self, message: &str) {
+        self.gap("limitReached", message, None);
+    }
+
+    fn add_gap(&self, gap: Skipped) {
+        let mut gaps = self.gaps.borrow_mut();
+        let is_same = |known: &&mut Skipped| {
+            known.reason == gap.reason && (gap.items.len() == 1 || known.message == gap.message)
+        };
+        let Some(known) = gaps.iter_mut().find(is_same) else { return gaps.push(gap) };
+        for item in gap.items {
+            if known.items.len() < MAX_ITEMS_OF_GAP && !known.items.contains(&item) {
+                known.items.push(item);
+            }
+        }
+    }
+
+    pub fn gaps(&self) -> Vec<Skipped> {
+        self.gaps.take()
+    }
+
+    /// Waits for a request, until the deadline or until the client disconnects.
+    pub fn wait<T>(&self, request: impl Future<Output = Result<T, Problem>>) -> Option<T> {
+        let answer = self.runtime.block_on(async {
+            tokio::select! {
+                biased;
+                () = self.cancel.cancelled() => None,
+                () = sleep_until(self.deadline) => None,
+                answer = request => Some(answer),
+            }
+        });
+        match answer {
+            Some(Ok(answer)) => return Some(answer),
+            Some(Err(problem)) => self.gap("requestFailed", problem.detail(), None),
+            None => self.limit_reached(&format!("the lookup ended after {DEADLINE:?}")),
+        }
+        None
+    }
+
+    /// Returns the qualifiers that select a root.
+    pub fn within(&self, root: u32) -> String {
+        let root = self.root(root);
+        format!("repo:{} rev:{}", quoted(&root.repository.name), quoted(&root.revision))
+    }
+
+    /// Returns the qualifiers that select the default branches of all other repositories.
+    pub fn outside(&self, root: u32) -> String {
+        let [home, other] = [HOME, root].map(|one| quoted(&self.root(one).repository.name));
+        let other = if root == HOME { String::new() } else { format!(" -repo:{other}") };
+        format!("-repo:{home}{other} rev:HEAD")
+    }
+
+    pub fn search(&self, query: &str, files: usize) -> Found {
+        let parameters = SearchParameters {
+            q: format!("{query} case:yes"),
+            page_size: i64::try_from(self.state.config.max_page_size.min(files as u64)).ok(),
+            chunks: Some(false),
+            mode: Some(SearchMode::Exact),
+            ..SearchParameters::default()
+        };
+        let answer = self.wait(async {
+            let body =
+                self.api.ask(Method::POST, "/api/v1/search", Some(json(&parameters))).await?;
+            serde_json::from_slice::<SearchAnswer>(&body).map_err(|error| {
+                tracing::error!(%error, "the answer of a search cannot be read");
+                Problem::internal()
+            })
+        });
+        let Some(answer) = answer else { return Found::default() };
+        if !answer.complete {
+            answer.skipped.into_iter().for_each(|gap| self.add_gap(gap));
+        }
+        let files = answer.results.into_iter().filter_map(|result| self.file_of(result));
+        Found { files: files.collect(), has_more: answer.next_cursor.is_some() }
+    }
+
+    fn file_of(&self, result: SearchResult) -> Option<FileId> {
+        if result.path_base64.is_some() {
+            self.gap("fileNotIndexed", "paths that are not UTF-8 are skipped", Some(&result.path));
+            return None;
+        }
+        let known = self.numbers.borrow().get(&result.repository_id).copied();
+        let root = known.unwrap_or_else(|| {
+            let root = self.add_root(&result);
+            self.numbers.borrow_mut().insert(result.repository_id.clone(), root);
+            root
+        })?;
+        let file = FileId { root, path: result.path.into() };
+        if let Some(object) = result.object {
+            self.found.borrow_mut().insert(file.clone(), (object, result.commit));
+        }
+        Some(file)
+    }
+
+    /// Cached files are not read again, so the permission to read them is checked here.
+    fn add_root(&self, result: &SearchResult) -> Option<u32> {
+        let repositories = self.state.manager.for_caller(&self.caller);
+        let repository =
+            self.wait(async { Ok(repositories.resolve(&result.repository_id).await?) })?;
+        let resource = resource_of(&repository);
+        if !self.state.access.allows(&self.caller, Action::ReadRepository, &resource) {
+            let message = "repositories whose files you may not read are skipped";
+            self.gap("notPermitted", message, Some(&repository.name));
+            return None;
+        }
+        let (revision, commit) = (result.branches.first()?.clone(), result.commit.clone());
+        let mut roots = self.roots.borrow_mut();
+        roots.push(Rc::new(Root { repository, revision, commit }));
+        Some(roots.len() as u32 - 1)
+    }
+
+    pub fn insert(&self, file: FileId, source: Option<Arc<Source>>) {
+        self.held_bytes.set(self.held_bytes.get() + source.as_ref().map_or(0, |one| one.size()));
+        self.sources.borrow_mut().insert(file, source);
+    }
+
+    /// Returns a file; `None` if its revision lacks it, or if it cannot be read.
+    pub fn source(&self, file: &FileId) -> Option<Arc<Source>> {
+        self.load(std::slice::from_ref(file));
+        self.sources.borrow().get(file)?.clone()
+    }
+
+    /// Reads and parses files concurrently.
+    pub fn load(&self, files: &[FileId]) {
+        let is_missing = |file: &&FileId| !self.sources.borrow().contains_key(*file);
+        let missing: Vec<&FileId> = files.iter().filter(is_missing).collect();
+        if missing.is_empty() {
+            return;
+        }
+        let has_room = |_: &&FileId| {
+            let has_room = self.held_bytes.get() < MAX_HELD_BYTES;
+            if !has_room {
+                self.limit_reached(&format!("{} MiB of files were read", MAX_HELD_BYTES >> 20));
+            }
+            has_room
+        };
+        let reads = missing.into_iter().take_while(has_room).map(|file| async move {
+            let root = self.root(file.root);
+            let found = self.found.borrow().get(file).cloned();
+            let (object, commit) = found.unzip();
+            let key = object.map(|object| (root.repository.id, Arc::clone(&file.path), object));
+            let source = match key.and_then(|key| self.state.navigation.sources.get(&key)) {
+                Some(source) => Some(source),
+                None => self.read(file, commit.as_ref().unwrap_or(&root.commit)).await,
+            };
+            self.insert(file.clone(), source);
+        });
+        self.wait(async {
+            stream::iter(reads).buffer_unordered(READ_AT_ONCE).count().await;
+            Ok(())
+        });
+    }
+
+    /// Reads a file as it is in a commit.
+    pub async fn read(&self, file: &FileId, commit: &str) -> Option<Arc<Source>> {
+        let repository = self.root(file.root).repository.id;
+        match read(&self.state, &self.api, repository, &file.path, commit).await {
+            Ok((source, _)) => return Some(source),
+            Err(problem) if problem.status() == StatusCode::NOT_FOUND => {}
+            Err(problem) => self.gap("requestFailed", problem.detail(), Some(&file.path)),
+        }
+        None
+    }
+}
+
+/// Reads and parses a file. Also returns the name and the commit of the revision.
+pub async fn read(
+    state: &AppState,
+    api: &InProcess,
+    repository: RepositoryId,
+    path: &Arc<str>,
+    revision: &str,
+) -> Result<(Arc<Source>, (String, String)), Problem> {
+    let file = api.file(&repository.to_string(), path.as_bytes(), revision).await?;
+    if file.content.len() > MAX_FILE_BYTES {
+        let most = MAX_FILE_BYTES >> 20;
+        let detail = format!("names are not looked up in files of more than {most} MiB: {path}");
+        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "file-too-large", detail));
+    }
+    let key = (repository, Arc::clone(path), file.object.clone());
+    let at = (file.revision, file.commit);
+    if let Some(source) = state.navigation.sources.get(&key) {
+        return Ok((source, at));
+    }
+    let (path, object, text) = (Arc::clone(path), file.object, file.content);
+    let source = Arc::new(blocking::run(move || Source::parse(&path, object, text)).await?);
+    state.navigation.sources.put(key, Arc::clone(&source), source.size());
+    Ok((source, at))
+}
+
+/// Returns a term that matches a name as a whole word.
+pub fn word(name: &str) -> String {
+    let is_word = |character: char| character.is_alphanumeric() || character == '_';
+    let edges = [name.starts_with(is_word), name.ends_with(is_word)];
+    let [start, end] = edges.map(|is_word| if is_word { "\\b" } else { "" });
+    format!("content:/{start}{}{end}/", escaped(name))
+}
+
+/// Returns a term that matches the files that define a name.
+pub fn symbol(name: &str) -> String {
+    format!("sym:/^{}$/", escaped(name))
+}
+
+/// Returns a term that matches the files in and below the folder of a path, unless that is the root.
+pub fn folder_of(path: &str) -> Option<String> {
+    path.rsplit_once('/').map(|(folder, _)| format!("path:/^{}\\//", escaped(folder)))
+}
+
+impl Files for Workspace {
+    fn find(&self, search: &Search<'_>) -> Vec<FileId> {
+        let near = search.near;
+        let scope =
+            if search.everywhere { self.outside(near.root) } else { self.within(near.root) };
+        let has_symbols =
+            search.everywhere || self.root(near.root).repository.symbols == Readiness::Ready;
+        let mut terms = vec![scope];
+        terms.extend(search.defines.map(if has_symbols { symbol } else { word }));
+        terms.extend(search.mentions.map(word));
+        if terms.len() == 1 {
+            terms.push("type:path".to_owned());
+        }
+        let paths = Some(search.path_regex()).filter(|paths| !paths.is_empty());
+        terms.extend(paths.map(|paths| format!("path:{}", in_slashes(&paths))));
+        let query = terms.join(" ");
+        let Found { mut files, has_more } = self.search(&query, NEAREST_AMONG);
+        if let Some(folder) = folder_of(&near.path).filter(|_| has_more && !search.everywhere) {
+            files.extend(self.search(&format!("{query} {folder}"), NEAREST_AMONG).files);
+        }
+        files.sort_by_cached_key(|file| (distance(&near.path, &file.path), file.clone()));
+        files.dedup();
+        files.truncate(search.limit);
+        files
+    }
+
+    fn parsed(&self, file: &FileId) -> Option<Arc<ParsedFile>> {
+        self.source(file)?.parsed.clone()
+    }
+
+    fn repository(&self, root: u32) -> String {
+        self.root(root).repository.name.clone()
+    }
+}

@@ -1,0 +1,365 @@
+//! Reads an uploaded index, compares it with the files of its commit, and encodes it.
+
+use std::collections::HashMap;
+use std::io::{self, BufRead, BufReader, Read};
+
+use aeterna_index::encoding;
+use aeterna_proto::scip::{Metadata, Occurrence, SymbolInformation};
+use aeterna_repo::ManagerError;
+use aeterna_repo::manager::CommitFiles;
+use aeterna_syntax::navigation::MAX_FILE_BYTES;
+use prost::Message;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::fields::{self, Field};
+use super::format::{
+    Directory, FILES_PER_BLOCK, FileBlock, MAX_BLOCK_BYTES, Meaning, Meanings, SYMBOLS_PER_BLOCK,
+    Symbol, SymbolBlock, VERSION, content_key, pack,
+};
+use super::words::{Located, Positions, Unit};
+
+const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
+/// Maximum size of an index after decompression.
+const MAX_INDEX_BYTES: u64 = 1 << 30;
+/// Larger documents are skipped.
+const MAX_DOCUMENT_BYTES: u64 = 64 << 20;
+/// Larger occurrences, descriptions of symbols and metadata are ignored.
+const MAX_ENTRY_BYTES: u64 = 1 << 20;
+const MAX_FILES: usize = 200_000;
+const MAX_OCCURRENCES_OF_FILE: usize = 1 << 20;
+const MAX_SYMBOLS_OF_WORD: usize = 8;
+/// Maximum memory for the symbols of an index, and the estimate for one without its lists.
+const MAX_HELD_BYTES: usize = 512 << 20;
+const SYMBOL_BYTES: usize = 200;
+const MAX_STORED_BYTES: usize = 64 << 20;
+const MAX_HOVER_BYTES: usize = 1024;
+const MAX_NAME_BYTES: usize = 200;
+const LISTED_SKIPPED_FILES: usize = 10;
+/// A file is skipped if more than one in so many occurrences are misplaced.
+const MISPLACED_ONE_IN: usize = 10;
+/// These indexers count bytes without saying so. The others count UTF-16 units.
+const BYTE_INDEXERS: [&str; 4] = ["scip-go", "rust-analyzer", "scip-clang", "scip-ruby"];
+
+#[derive(Debug, thiserror::Error)]
+pub enum BuildError {
+    #[error("the body is not a SCIP index ({0}); upload the file that the indexer wrote")]
+    Invalid(#[from] io::Error),
+    #[error(
+        "the index has more than {0}; index parts of the repository, and upload each with its root"
+    )]
+    TooLarge(String),
+    #[error(transparent)]
+    Repository(#[from] ManagerError),
+}
+
+#[derive(Default)]
+pub struct Built {
+    pub indexer: String,
+    pub files: u64,
+    pub text_bytes: u64,
+    pub blocks: Vec<Vec<u8>>,
+    /// Number of documents that do not fit a file of the commit, and the first of their paths.
+    pub skipped_files: u64,
+    pub skipped_paths: Vec<String>,
+}
+
+struct Builder<'a, 'f> {
+    files: &'a mut CommitFiles<'f>,
+    root: &'a str,
+    built: Built,
+    directory: Directory,
+    block: FileBlock,
+    symbols: Vec<Symbol>,
+    numbers: HashMap<Identity, u32>,
+    held_bytes: usize,
+    stored_bytes: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Identity {
+    hash: u64,
+    key: u32,
+}
+
+/// Encodes an index, which may be compressed with zstd. Its paths begin at the folder `root`.
+pub fn build(body: &[u8], root: &str, files: &mut CommitFiles<'_>) -> Result<Built, BuildError> {
+    let input: Box<dyn Read> = match body.starts_with(&ZSTD_MAGIC) {
+        true => Box::new(zstd::Decoder::new(body)?),
+        false => Box::new(body),
+    };
+    let mut input = BufReader::new(input.take(MAX_INDEX_BYTES + 1));
+    let mut builder = Builder {
+        files,
+        root,
+        // The directory is written last.
+        built: Built { blocks: vec![Vec::new()], ..Built::default() },
+        directory: Directory { version: VERSION, ..Directory::default() },
+        block: FileBlock::default(),
+        symbols: Vec::new(),
+        numbers: HashMap::new(),
+        held_bytes: 0,
+        stored_bytes: 0,
+    };
+    let read = builder.read(&mut input);
+    if input.get_ref().limit() == 0 {
+        return Err(too_large(MAX_INDEX_BYTES as usize, "after decompression"));
+    }
+    read?;
+    builder.finish()
+}
+
+fn too_large(bytes: usize, what: &str) -> BuildError {
+    BuildError::TooLarge(format!("{} MiB {what}", bytes >> 20))
+}
+
+fn decode<T: Message + Default>(bytes: &[u8]) -> io::Result<T> {
+    T::decode(bytes).map_err(io::Error::other)
+}
+
+/// Shortens a name of the index, and removes characters that a database may refuse.
+fn shortened(name: &str) -> String {
+    name[..name.floor_char_boundary(MAX_NAME_BYTES)].replace(char::is_control, "")
+}
+
+impl Builder<'_, '_> {
+    fn read(&mut self, input: &mut impl BufRead) -> Result<(), BuildError> {
+        while let Some(field) = fields::next(input, MAX_DOCUMENT_BYTES)? {
+            match field {
+                (2, Field::Bytes(document)) => self.document(&document)?,
+                (2, Field::Skipped) => self.skip("a document that is too large"),
+                (_, Field::Bytes(bytes)) if bytes.len() as u64 > MAX_ENTRY_BYTES => {}
+                (1, Field::Bytes(bytes)) => {
+                    let tool = decode::<Metadata>(&bytes)?.tool_info.unwrap_or_default();
+                    self.built.indexer = shortened(&tool.name);
+                }
+                (3, Field::Bytes(bytes)) => self.describe(&decode(&bytes)?, u32::MAX)?,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn skip(&mut self, path: &str) {
+        self.built.skipped_files += 1;
+        if self.built.skipped_paths.len() < LISTED_SKIPPED_FILES {
+            self.built.skipped_paths.push(shortened(path));
+        }
+    }
+
+    /// Returns a document's path from the repository's root, and the unit of its columns.
+    fn header(&self, mut document: &[u8]) -> io::Result<(String, Unit)> {
+        let counts_bytes = BYTE_INDEXERS.contains(&self.built.indexer.as_str());
+        let (mut path, mut unit) =
+            (Vec::new(), if counts_bytes { Unit::Byte } else { Unit::Utf16 });
+        while let Some(field) = fields::next(&mut document, MAX_ENTRY_BYTES)? {
+            match field {
+                (1, Field::Bytes(bytes)) => path = bytes,
+                (6, Field::Number(1)) => unit = Unit::Byte,
+                (6, Field::Number(2)) => unit = Unit::Utf16,
+                (6, Field::Number(3)) => unit = Unit::CodePoint,
+                _ => {}
+            }
+        }
+        let path = String::from_utf8_lossy(&path);
+        let mut parts = Vec::new();
+        for part in self.root.split('/').chain(path.split('/')) {
+            match part {
+                "" | "." => {}
+                ".." if parts.last().is_some_and(|last| *last != "..") => _ = parts.pop(),
+                _ => parts.push(part),
+            }
+        }
+        Ok((parts.join("/"), unit))
+    }
+
+    fn document(&mut self, document: &[u8]) -> Result<(), BuildError> {
+        let (path, unit) = self.header(document)?;
+        let Some((object, content)) = self.files.take(path.as_bytes(), MAX_FILE_BYTES as u64)?
+        else {
+            self.skip(&path);
+            return Ok(());
+        };
+        let text = match encoding::decode(&content, None) {
+            Some((text, _)) => text.into(),
+            None => String::from_utf8_lossy(&content),
+        };
+        let file = self.directory.paths.len() as u32;
+        let Some(occurrences) = occurrences(document, &Positions::new(&text, unit), file)? else {
+            self.skip(&path);
+            return Ok(());
+        };
+        if self.directory.paths.len() == MAX_FILES {
+            return Err(BuildError::TooLarge(format!("{MAX_FILES} files")));
+        }
+        let (next_symbol, mut found) = (self.symbols.len() as u32, Vec::new());
+        for same_word in occurrences.chunk_by(|one, next| one.0 == next.0) {
+            let most = if same_word[0].0 == NO_WORD { usize::MAX } else { MAX_SYMBOLS_OF_WORD };
+            for &(word, identity, is_definition) in same_word.iter().take(most) {
+                let meaning = Meaning { symbol: self.number(identity)?, is_definition };
+                self.note_file(meaning, file)?;
+                if word != NO_WORD && found.last() != Some(&(word, meaning)) {
+                    found.push((word, meaning));
+                }
+            }
+        }
+        self.block.files.push(Meanings::encode(&text, &found, next_symbol));
+        if self.block.files.len() == FILES_PER_BLOCK {
+            self.store_files()?;
+        }
+        self.directory.paths.push(path);
+        self.directory.contents.push(content_key(&object));
+        self.built.text_bytes += content.len() as u64;
+        let mut rest = document;
+        while let Some(field) = fields::next(&mut rest, MAX_ENTRY_BYTES)? {
+            if let (3, Field::Bytes(bytes)) = field {
+                self.describe(&decode(&bytes)?, file)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn hold(&mut self, bytes: usize) -> Result<(), BuildError> {
+        self.held_bytes += bytes;
+        match self.held_bytes > MAX_HELD_BYTES {
+            true => Err(too_large(MAX_HELD_BYTES, "of symbols")),
+            false => Ok(()),
+        }
+    }
+
+    fn number(&mut self, identity: Identity) -> Result<u32, BuildError> {
+        let next = self.symbols.len() as u32;
+        let number = *self.numbers.entry(identity).or_insert(next);
+        if number == next {
+            self.symbols.push(Symbol { key: identity.key, ..Symbol::default() });
+            self.hold(SYMBOL_BYTES)?;
+        }
+        Ok(number)
+    }
+
+    fn note_file(&mut self, meaning: Meaning, file: u32) -> Result<(), BuildError> {
+        let symbol = &mut self.symbols[meaning.symbol as usize];
+        if symbol.defining_files.last() == Some(&file) {
+            return Ok(());
+        }
+        let was_used = symbol.using_files.pop_if(|last| *last == file).is_some();
+        match meaning.is_definition {
+            true => symbol.defining_files.push(file),
+            false => symbol.using_files.push(file),
+        }
+        self.hold(if was_used { 0 } else { 2 * size_of::<u32>() })
+    }
+
+    /// Records the hover text of a symbol that occurs, and what it implements.
+    fn describe(&mut self, information: &SymbolInformation, file: u32) -> Result<(), BuildError> {
+        let Some(&number) = self.numbers.get(&identity(&information.symbol, file)) else {
+            return Ok(());
+        };
+        if self.symbols[number as usize].hover.is_empty() {
+            let hover = hover(information);
+            self.hold(hover.len())?;
+            self.symbols[number as usize].hover = hover;
+        }
+        for implemented in information.relationships.iter().filter(|one| one.is_implementation) {
+            let implemented = self.number(identity(&implemented.symbol, file))?;
+            self.symbols[implemented as usize].implementations.push(number);
+            self.hold(2 * size_of::<u32>())?;
+        }
+        Ok(())
+    }
+
+    fn packed(&mut self, block: &impl Message) -> Result<Vec<u8>, BuildError> {
+        if block.encoded_len() as u64 > MAX_BLOCK_BYTES {
+            return Err(too_large(MAX_BLOCK_BYTES as usize, "in one block"));
+        }
+        let packed = pack(block)?;
+        self.stored_bytes += packed.len();
+        match self.stored_bytes > MAX_STORED_BYTES {
+            true => Err(too_large(MAX_STORED_BYTES, "to store")),
+            false => Ok(packed),
+        }
+    }
+
+    fn store_files(&mut self) -> Result<(), BuildError> {
+        let block = std::mem::take(&mut self.block);
+        let packed = self.packed(&block)?;
+        self.built.blocks.push(packed);
+        Ok(())
+    }
+
+    fn finish(mut self) -> Result<Built, BuildError> {
+        if !self.block.files.is_empty() {
+            self.store_files()?;
+        }
+        for symbols in std::mem::take(&mut self.symbols).chunks(SYMBOLS_PER_BLOCK) {
+            let packed = self.packed(&SymbolBlock::encode(symbols))?;
+            self.built.blocks.push(packed);
+        }
+        let directory = std::mem::take(&mut self.directory);
+        self.built.blocks[0] = self.packed(&directory)?;
+        self.built.files = directory.paths.len() as u64;
+        Ok(self.built)
+    }
+}
+
+/// Stands for the word of a definition that has none, such as that of a module.
+const NO_WORD: usize = usize::MAX;
+
+/// The number of a word, its symbol, and whether it defines that.
+type Found = (usize, Identity, bool);
+
+/// Returns the occurrences of a document by word; `None` if it was made from another text.
+fn occurrences(
+    mut document: &[u8],
+    positions: &Positions,
+    file: u32,
+) -> io::Result<Option<Vec<Found>>> {
+    let (mut found, mut misplaced) = (Vec::new(), 0);
+    while let Some(field) = fields::next(&mut document, MAX_ENTRY_BYTES)? {
+        let (2, Field::Bytes(bytes)) = field else { continue };
+        let Occurrence { range, symbol, symbol_roles } = decode(&bytes)?;
+        let is_definition = symbol_roles & 1 == 1;
+        match positions.locate(&range) {
+            // Such an occurrence only has a colour or a diagnostic.
+            _ if symbol.is_empty() => {}
+            _ if found.len() == MAX_OCCURRENCES_OF_FILE => return Ok(None),
+            Located::Word(word) => found.push((word, identity(&symbol, file), is_definition)),
+            Located::Nothing if is_definition => {
+                found.push((NO_WORD, identity(&symbol, file), true));
+            }
+            Located::Nothing => {}
+            Located::Misplaced => misplaced += 1,
+        }
+    }
+    found.sort_by_key(|(word, _, is_definition)| (*word, *is_definition));
+    Ok((misplaced * MISPLACED_ONE_IN <= found.len() + misplaced).then_some(found))
+}
+
+/// A symbol is `local ID`, or a scheme, package manager, package, version and descriptors.
+fn identity(symbol: &str, file: u32) -> Identity {
+    if symbol.starts_with("local ") {
+        return Identity {
+            hash: xxh3_64_with_seed(symbol.as_bytes(), u64::from(file) + 1),
+            key: 0,
+        };
+    }
+    let hash = xxh3_64(symbol.as_bytes());
+    // Parameters and type parameters end like this.
+    if symbol.ends_with([')', ']']) {
+        return Identity { hash, key: 0 };
+    }
+    // Two spaces are an escaped one.
+    let escaped = symbol.replace("  ", "\0");
+    let parts = escaped.splitn(5, ' ').enumerate().filter(|(index, _)| *index != 3);
+    let unversioned = parts.fold(0, |hash, (_, part)| xxh3_64_with_seed(part.as_bytes(), hash));
+    Identity { hash, key: (unversioned as u32).max(1) }
+}
+
+fn hover(information: &SymbolInformation) -> String {
+    let signature = information.signature_documentation.iter().filter(|one| !one.text.is_empty());
+    let signature = signature.map(|signature| format!("```\n{}\n```", signature.text));
+    let parts: Vec<String> = signature.chain(information.documentation.iter().cloned()).collect();
+    let text = parts.join("\n\n");
+    let text = text.trim();
+    let end = text.floor_char_boundary(MAX_HOVER_BYTES);
+    format!("{}{}", &text[..end], if end < text.len() { "…" } else { "" })
+}

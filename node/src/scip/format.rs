@@ -1,0 +1,224 @@
+//! The stored form of an index. Block 0 is the [`Directory`], followed by [`FileBlock`]s and
+//! [`SymbolBlock`]s. Each is a Protocol Buffers message, compressed with zstd. Files and symbols are
+//! numbered in the order of their first appearance.
+
+use std::collections::HashMap;
+use std::io::{self, Read};
+use std::ops::Range;
+
+use prost::Message;
+
+use super::words::words;
+
+pub const VERSION: u32 = 1;
+pub const FILES_PER_BLOCK: usize = 32;
+pub const SYMBOLS_PER_BLOCK: usize = 2048;
+/// Maximum size of a block before compression.
+pub const MAX_BLOCK_BYTES: u64 = 64 << 20;
+const COMPRESSION_LEVEL: i32 = 12;
+
+pub fn pack(block: &impl Message) -> io::Result<Vec<u8>> {
+    let mut compressor = zstd::bulk::Compressor::new(COMPRESSION_LEVEL)?;
+    compressor.include_checksum(true)?;
+    compressor.compress(&block.encode_to_vec())
+}
+
+/// Returns a block, and its size before compression.
+pub fn unpack<T: Message + Default>(stored: &[u8]) -> io::Result<(T, usize)> {
+    let mut bytes = Vec::new();
+    zstd::Decoder::new(stored)?.take(MAX_BLOCK_BYTES).read_to_end(&mut bytes)?;
+    Ok((T::decode(bytes.as_slice()).map_err(io::Error::other)?, bytes.len()))
+}
+
+/// Shortens a git object id. It is only compared with those of other versions of the same file.
+pub fn content_key(object: &str) -> u64 {
+    object.get(..16).and_then(|start| u64::from_str_radix(start, 16).ok()).unwrap_or_default()
+}
+
+#[derive(Message)]
+pub struct Directory {
+    #[prost(uint32, tag = "1")]
+    pub version: u32,
+    /// Paths from the repository's root.
+    #[prost(string, repeated, tag = "2")]
+    pub paths: Vec<String>,
+    /// The [`content_key`] of each file.
+    #[prost(fixed64, repeated, tag = "3")]
+    pub contents: Vec<u64>,
+}
+
+impl Directory {
+    /// Returns the number of the block with a file, and the file's index in it.
+    pub fn file_block(file: u32) -> (u32, usize) {
+        (1 + file / FILES_PER_BLOCK as u32, file as usize % FILES_PER_BLOCK)
+    }
+
+    pub fn symbol_block(&self, symbol: u32) -> (u32, usize) {
+        let first = 1 + self.paths.len().div_ceil(FILES_PER_BLOCK) as u32;
+        (first + symbol / SYMBOLS_PER_BLOCK as u32, symbol as usize % SYMBOLS_PER_BLOCK)
+    }
+}
+
+#[derive(Message)]
+pub struct FileBlock {
+    #[prost(message, repeated, tag = "1")]
+    pub files: Vec<Meanings>,
+}
+
+/// A symbol that a word stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Meaning {
+    pub symbol: u32,
+    pub is_definition: bool,
+}
+
+#[derive(Clone, Debug)]
+pub struct Occurrence {
+    pub range: Range<u32>,
+    pub meaning: Meaning,
+}
+
+/// The symbols of a file's words. A word is expected to use the symbols of the last word with the
+/// same text; a change is a word that does not.
+#[derive(Message)]
+pub struct Meanings {
+    #[prost(uint32, tag = "1")]
+    words: u32,
+    /// The first number that no earlier file has given to a symbol.
+    #[prost(uint32, tag = "2")]
+    next_symbol: u32,
+    /// For each change, the number of expected words before it.
+    #[prost(uint32, repeated, tag = "3")]
+    gaps: Vec<u32>,
+    /// For each change, the number of its symbols.
+    #[prost(uint32, repeated, tag = "4")]
+    counts: Vec<u32>,
+    /// For each of these symbols, twice its distance from the next new one, plus 1 if it is defined.
+    #[prost(uint32, repeated, tag = "5")]
+    symbols: Vec<u32>,
+}
+
+impl Meanings {
+    /// `found` has numbers of words, ascending. Its new symbols are numbered from `next_symbol`.
+    pub fn encode(text: &str, mut found: &[(usize, Meaning)], next_symbol: u32) -> Self {
+        let mut encoded = Self { next_symbol, ..Self::default() };
+        let mut expected: HashMap<&str, &[(usize, Meaning)]> = HashMap::new();
+        let (mut gap, mut next) = (0, next_symbol);
+        for (number, word) in words(text).enumerate() {
+            encoded.words += 1;
+            let own;
+            (own, found) = found.split_at(found.iter().take_while(|(of, _)| *of == number).count());
+            let last = expected.get(&text[word.clone()]).copied().unwrap_or_default();
+            let uses = last.iter().map(|(_, one)| Meaning { is_definition: false, ..*one });
+            if uses.eq(own.iter().map(|(_, one)| *one)) {
+                gap += 1;
+                continue;
+            }
+            expected.insert(&text[word], own);
+            encoded.gaps.push(std::mem::take(&mut gap));
+            encoded.counts.push(own.len() as u32);
+            for (_, Meaning { symbol, is_definition }) in own {
+                encoded.symbols.push(((next - symbol) << 1) | u32::from(*is_definition));
+                next += u32::from(*symbol == next);
+            }
+        }
+        encoded
+    }
+
+    /// Returns the occurrences in order; `None` if they were encoded for another text.
+    pub fn decode(&self, text: &str) -> Option<Vec<Occurrence>> {
+        let mut found: Vec<Occurrence> = Vec::new();
+        let mut expected: HashMap<&str, Range<usize>> = HashMap::new();
+        let mut changes = self.gaps.iter().copied().zip(self.counts.iter().copied());
+        let (mut change, mut codes) = (changes.next(), self.symbols.iter());
+        let (mut next, mut count) = (self.next_symbol, 0);
+        for word in words(text) {
+            count += 1;
+            let range = word.start as u32..word.end as u32;
+            if let Some((0, symbols)) = change {
+                let first = found.len();
+                for code in codes.by_ref().take(symbols as usize) {
+                    let symbol = next.checked_sub(code >> 1)?;
+                    next = next.checked_add(u32::from(symbol == next))?;
+                    let meaning = Meaning { symbol, is_definition: code & 1 == 1 };
+                    found.push(Occurrence { range: range.clone(), meaning });
+                }
+                expected.insert(&text[word], first..found.len());
+                change = changes.next();
+                continue;
+            }
+            change = change.map(|(gap, symbols)| (gap - 1, symbols));
+            for earlier in expected.get(&text[word]).cloned().unwrap_or_default() {
+                let meaning = Meaning { is_definition: false, ..found[earlier].meaning };
+                found.push(Occurrence { range: range.clone(), meaning });
+            }
+        }
+        (count == self.words).then_some(found)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Symbol {
+    /// A hash that the symbol has in every index, or 0 if it is local. It is only compared among
+    /// words with the same text.
+    pub key: u32,
+    /// Markdown; may be empty.
+    pub hover: String,
+    pub defining_files: Vec<u32>,
+    /// The other files with the symbol.
+    pub using_files: Vec<u32>,
+    pub implementations: Vec<u32>,
+}
+
+/// Symbols by column, which compresses better.
+#[derive(Message)]
+pub struct SymbolBlock {
+    #[prost(fixed32, repeated, tag = "1")]
+    keys: Vec<u32>,
+    /// Each text ends with NUL.
+    #[prost(string, tag = "2")]
+    hovers: String,
+    /// The lengths of the three lists of each symbol.
+    #[prost(uint32, repeated, tag = "3")]
+    lengths: Vec<u32>,
+    /// The entries of these lists, each as its difference to the one before.
+    #[prost(sint32, repeated, tag = "4")]
+    entries: Vec<i32>,
+}
+
+impl SymbolBlock {
+    pub fn encode(symbols: &[Symbol]) -> Self {
+        let (mut block, mut last) = (Self::default(), 0_u32);
+        for symbol in symbols {
+            block.keys.push(symbol.key);
+            block.hovers.extend(symbol.hover.split('\0').chain(["\0"]));
+            for list in [&symbol.defining_files, &symbol.using_files, &symbol.implementations] {
+                block.lengths.push(list.len() as u32);
+                for entry in list {
+                    block.entries.push(entry.wrapping_sub(last).cast_signed());
+                    last = *entry;
+                }
+            }
+        }
+        block
+    }
+
+    pub fn decode(&self) -> Vec<Symbol> {
+        let mut entries = self.entries.iter().scan(0_u32, |last, difference| {
+            *last = last.wrapping_add_signed(*difference);
+            Some(*last)
+        });
+        let mut lengths = self.lengths.iter();
+        let mut list = || -> Vec<u32> {
+            entries.by_ref().take(lengths.next().map_or(0, |length| *length as usize)).collect()
+        };
+        let symbol = |(key, hover): (&u32, &str)| Symbol {
+            key: *key,
+            hover: hover.to_owned(),
+            defining_files: list(),
+            using_files: list(),
+            implementations: list(),
+        };
+        self.keys.iter().zip(self.hovers.split('\0')).map(symbol).collect()
+    }
+}

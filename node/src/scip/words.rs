@@ -1,0 +1,97 @@
+//! Splits a text into words. Stored indexes count these words, so the rules must never change.
+
+use std::ops::Range;
+
+fn is_word(character: char) -> bool {
+    character.is_ascii_alphanumeric() || matches!(character, '_' | '$') || !character.is_ascii()
+}
+
+/// Returns the words of a text as ranges of bytes.
+pub fn words(text: &str) -> impl Iterator<Item = Range<usize>> {
+    let mut end = 0;
+    std::iter::from_fn(move || {
+        let start = end + text[end..].find(is_word)?;
+        end = text[start..].find(|next| !is_word(next)).map_or(text.len(), |length| start + length);
+        Some(start..end)
+    })
+}
+
+/// What an indexer counts in a line.
+#[derive(Clone, Copy, Debug)]
+pub enum Unit {
+    Byte,
+    Utf16,
+    CodePoint,
+}
+
+impl Unit {
+    fn count(self, text: &str) -> usize {
+        match self {
+            Self::Byte => text.len(),
+            Self::Utf16 => text.encode_utf16().count(),
+            Self::CodePoint => text.chars().count(),
+        }
+    }
+}
+
+/// The word at a range of an indexer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Located {
+    Word(usize),
+    /// The range is empty, has several lines, or is an operator.
+    Nothing,
+    /// The range begins or ends inside a word, or is outside of the text.
+    Misplaced,
+}
+
+/// The lines and columns of a text's words, from 0.
+pub struct Positions {
+    words: Vec<(usize, Range<usize>)>,
+    lines: usize,
+}
+
+impl Positions {
+    pub fn new(text: &str, unit: Unit) -> Self {
+        let (mut found, mut lines) = (Vec::new(), 0);
+        for line in text.split('\n') {
+            let (mut at, mut column) = (0, 0);
+            for word in words(line) {
+                let start = column + unit.count(&line[at..word.start]);
+                (at, column) = (word.end, start + unit.count(&line[word]));
+                found.push((lines, start..column));
+            }
+            lines += 1;
+        }
+        Self { words: found, lines }
+    }
+
+    /// Finds the last word in a range, such as `http` in `"net/http"`.
+    pub fn locate(&self, range: &[i32]) -> Located {
+        let numbers = match *range {
+            [line, start, end] => [line, start, line, end],
+            [line, start, last, end] => [line, start, last, end],
+            _ => return Located::Misplaced,
+        };
+        let [Ok(line), Ok(start), Ok(last), Ok(end)] = numbers.map(usize::try_from) else {
+            return Located::Misplaced;
+        };
+        if line >= self.lines {
+            return Located::Misplaced;
+        }
+        if last != line || start >= end {
+            return Located::Nothing;
+        }
+        let last_before = |column| {
+            let after = self.words.partition_point(|(of, at)| (*of, at.start) < (line, column));
+            let number = after.checked_sub(1)?;
+            let (of, columns) = &self.words[number];
+            (*of == line).then_some((number, columns.end))
+        };
+        match (last_before(start), last_before(end)) {
+            (Some((_, before)), _) if before > start => Located::Misplaced,
+            (_, Some((_, until))) if until > end => Located::Misplaced,
+            (_, Some((number, until))) if until > start => Located::Word(number),
+            _ => Located::Nothing,
+        }
+    }
+}
