@@ -88,7 +88,12 @@ async function withPointer(page) {
   await page.waitForSelector('#L4.on');
   await page.click('#L6', { modifiers: ['Shift'] });
   await page.waitForURL(/#L4-L6$/);
-  await page.waitForSelector('#panel h2:has-text("5 lines in 3 files")');
+  await page.waitForSelector('#panel summary:has-text("Sure 4 lines in 2 files")');
+
+  await page.click('.text span:text-is("helper")');
+  await page.waitForSelector('#panel .definition a:text-is("src/cart.rs:8")');
+  await page.click('#panel summary:has-text("Same name 1 line in 1 file")');
+  await page.waitForSelector('#panel .uses summary:text-is("src/price.rs")');
 
   await page.evaluate(() => {
     HTMLAnchorElement.prototype.click = function click() { document.body.dataset.opened = this.href; };

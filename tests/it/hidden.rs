@@ -78,6 +78,13 @@ const ASKED: &[(&str, &str, &str, &str)] = &[
     ("GET", "/api/v1/repos/{id}/commit", "", ""),
     ("GET", "/api/v1/repos/{id}/commits", "?base=HEAD", ""),
     ("GET", "/api/v1/repos/{id}/diff", "?detail=contents", ""),
+    ("GET", "/api/v1/repos/{id}/scip", "", ""),
+    ("POST", "/api/v1/repos/{id}/scip", "?commit=main", ""),
+    ("DELETE", "/api/v1/repos/{id}/scip/{upload}", "", ""),
+    ("GET", "/api/v1/definitions", "?repo={id}&path=b.go&line=1&column=6", ""),
+    ("GET", "/api/v1/references", "?repo={id}&path=b.go&line=1&column=6", ""),
+    ("GET", "/api/v1/references", "?repo=open/v0&path=src/a.rs&line=1&column=4", ""),
+    ("GET", "/api/v1/implementations", "?repo={id}&path=b.go&line=1&column=6", ""),
     ("GET", "/api/v1/requests", "", ""),
     ("GET", "/api/v1/usage", "?repository={id}", ""),
     ("GET", "/api/v1/connections", "", ""),
@@ -305,6 +312,7 @@ fn variants(target: &str, body: &str, url: &str) -> Vec<(String, String)> {
     };
     replace("{query}", &QUERIES);
     replace("{id}", &["secret/plans", url]);
+    replace("{upload}", &["01900000-0000-7000-8000-000000000000"]);
     replace("{repository}", &["secret/plans"]);
     if target.contains("{parameters}") {
         let each = |(target, body): &(String, String)| {

@@ -33,6 +33,7 @@ mod line_ends;
 mod listeners;
 mod mcp;
 mod mcp_answers;
+mod navigation;
 mod odd_names;
 mod one_server;
 mod parts;

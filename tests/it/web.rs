@@ -15,7 +15,7 @@ use crate::harness::{Cluster, Git, Reply, Request, Server, ServerOptions, escape
 const PAGES: &str = "text/html,application/xhtml+xml,*/*;q=0.8";
 
 /// Requests a page like a browser.
-fn page(address: std::net::SocketAddr, target: &str) -> Reply {
+pub fn page(address: std::net::SocketAddr, target: &str) -> Reply {
     Request::new("GET", target).header("Accept", PAGES).send(address)
 }
 
