@@ -148,3 +148,37 @@ pub(super) fn relative(folder: &str, path: &str) -> Option<String> {
     }
     Some(components.join("/"))
 }
+
+/// Whether a path names a system or processor other than Linux on x86-64, whose definitions come first.
+pub(super) fn is_for_other_platform(path: &str) -> bool {
+    const PLATFORMS: &[&str] = &[
+        "386",
+        "aix",
+        "android",
+        "arm",
+        "arm64",
+        "darwin",
+        "dragonfly",
+        "freebsd",
+        "ios",
+        "js",
+        "loong64",
+        "mips",
+        "mips64",
+        "mips64le",
+        "mipsle",
+        "ppc64le",
+        "netbsd",
+        "openbsd",
+        "plan9",
+        "ppc64",
+        "riscv64",
+        "s390x",
+        "solaris",
+        "wasip1",
+        "wasm",
+        "windows",
+    ];
+    let stem = path.rsplit_once('.').map_or(path, |(stem, _)| stem);
+    stem.split(['/', '_']).any(|word| PLATFORMS.contains(&word))
+}

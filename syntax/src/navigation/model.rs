@@ -225,6 +225,8 @@ pub struct ParsedFile {
     pub(crate) includes: Vec<String>,
     /// The package that a manifest or a package clause names.
     pub(crate) package: Option<String>,
+    /// Whether a build constraint leaves it out on Linux on x86-64.
+    pub(crate) is_for_other_platform: bool,
 }
 
 impl ParsedFile {

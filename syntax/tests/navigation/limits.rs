@@ -11,7 +11,7 @@ use crate::load;
 use crate::memory::Memory;
 
 const TWO_FILES: &str =
-    "--- a.go\npackage a\nfunc f() { «a»g() }\n--- b.go\npackage a\nfunc g() {}";
+    "--- a.go\npackage a\nfunc f() { «a»g() }\n--- b.go\npackage a\nfunc ‹a›g() {}";
 
 #[test]
 fn a_limit_that_is_reached_is_reported() {
@@ -27,6 +27,7 @@ fn a_limit_that_is_reached_is_reported() {
         let mut resolver = Resolver::new(&memory, limits);
         let target = resolver.definitions(&marks[0].file, marks[0].start).unwrap();
         assert_eq!((resolver.was_cut(), target.definitions.is_empty()), (is_cut, is_cut));
+        let target = resolver.definitions(&marks[1].file, marks[1].start).unwrap();
         let references = resolver.references(&target, &marks[0].file);
         let expected = if is_cut { Confidence::Likely } else { Confidence::Sure };
         assert_eq!(references.iter().map(|it| it.confidence).collect::<Vec<_>>(), [expected]);

@@ -90,6 +90,7 @@ impl<'a> Builder<'a> {
             occurrences: Vec::new(),
             includes: Vec::new(),
             package: None,
+            is_for_other_platform: false,
         };
         let (latest, functions) = (HashMap::new(), Vec::new());
         let mut builder =

@@ -113,7 +113,9 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
             node.fields("declarator").for_each(|it| declare(b, node, it, declared));
             b.read_each(node.fields("default_value").chain(node.part("bitfield_clause")));
             // The members of an anonymous struct or union belong to the type around it.
-            if node.field("declarator").is_none() && node.field("type").field("name").is_none() {
+            let is_anonymous =
+                node.field("declarator").is_none() && node.field("type").field("name").is_none();
+            if is_anonymous && declared != EXTERNAL && b.is_in_type() {
                 b.current().bases.push(declared);
             }
         }

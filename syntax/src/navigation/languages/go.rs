@@ -107,6 +107,16 @@ fn package_name(import: &str) -> &str {
     stem.trim_end_matches("-go").rsplit('-').next().unwrap_or(stem)
 }
 
+/// Evaluates a build constraint for Linux on x86-64. It only orders definitions, so parentheses are ignored.
+fn holds_by_default(constraint: &str) -> bool {
+    let is_set =
+        |tag: &str| matches!(tag, "linux" | "unix" | "amd64" | "gc") || tag.starts_with("go1.");
+    constraint.split("||").any(|all| {
+        all.split("&&")
+            .all(|term| is_set(term.trim_matches([' ', '(', ')', '!'])) != term.contains('!'))
+    })
+}
+
 fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     match node.kind() {
         "identifier" | "type_identifier" | "package_identifier" if b.text(node) != "_" => {
@@ -181,6 +191,13 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
 fn statement(b: &mut Builder<'_>, node: Node<'_>) {
     match node.kind() {
         "package_clause" => b.file.package = Some(b.text(node.first()).to_owned()),
+        "source_file" => {
+            let comments = crate::grammars::children(node).take_while(|it| it.is("comment"));
+            let constraint =
+                comments.filter_map(|it| b.text(it).strip_prefix("//go:build ")).last();
+            b.file.is_for_other_platform = constraint.is_some_and(|it| !holds_by_default(it));
+            b.read_parts(node);
+        }
         "import_spec" => {
             let path = b.unquoted(node.field("path"));
             let package = b.package(path);

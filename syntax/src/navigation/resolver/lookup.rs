@@ -16,6 +16,8 @@ use crate::navigation::model::{
 const MAX_HITS: usize = 16;
 /// Limit on the bases, and on the globs, of one scope that are followed.
 const MAX_BASES: usize = 64;
+/// Files that are read before a search in a namespace looks whether it can stop.
+const FILES_AT_ONCE: usize = 3;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Query<'a> {
@@ -249,7 +251,13 @@ impl Resolver<'_> {
             self.among(defined.into_iter().map(|id| Place::of(file, id)).collect(), query);
         for import in imports {
             let place = Place::of(file, import);
-            if !meaning.is_found() && !self.following.contains(&place) {
+            if meaning.is_found() || self.following.contains(&place) {
+                continue;
+            }
+            if let Expr::Package(_) = parsed.expr(parsed.binding(import).value) {
+                // A package has no definition, so its import stands for it.
+                meaning = self.among(vec![place], query);
+            } else {
                 self.following.push(place);
                 meaning =
                     meaning.merge(self.meaning(file, parsed.binding(import).value, Some(query)));
@@ -327,7 +335,10 @@ impl Resolver<'_> {
                 it.member(&bound, query)
             }
             Value::Union(parts) => {
-                parts.iter().fold(Meaning::Absent, |all, part| all.merge(it.member(part, query)))
+                let each: Vec<_> = parts.iter().map(|part| it.member(part, query)).collect();
+                let most = each.iter().map(|meaning| meaning.hits().len()).max();
+                let all = each.into_iter().fold(Meaning::Absent, Meaning::merge);
+                if Some(all.hits().len()) > most { all.doubted() } else { all }
             }
             Value::Scope(file, scope, arguments) => {
                 let key = (*file, *scope, query.name.to_owned());
@@ -528,9 +539,18 @@ impl Resolver<'_> {
         let mut meaning = self.shared_in(from, &[from], (namespace, false), query);
         for wanted in searches.into_iter().flatten() {
             meaning = self.or_else(meaning, query, |it| {
-                let files = it.search(from, wanted);
-                it.shared_in(from, &files, (namespace, false), query)
-                    .found_or(|| it.shared_in(from, &files, (namespace, is_written), query))
+                let (ids, mut files) = (it.find(from, wanted), Vec::new());
+                // Reading is the cost of a question, and the nearest files usually have the definition.
+                for (index, chunk) in ids.chunks(FILES_AT_ONCE).enumerate() {
+                    files.extend(chunk.iter().filter_map(|id| it.load(id)));
+                    let exact = it.shared_in(from, &files, (namespace, false), query);
+                    if it.is_final(&exact, query) {
+                        let has_rivals =
+                            namespace.is_empty() && (index + 1) * FILES_AT_ONCE < ids.len();
+                        return if has_rivals { exact.doubted() } else { exact };
+                    }
+                }
+                it.shared_in(from, &files, (namespace, is_written), query)
             });
         }
         meaning

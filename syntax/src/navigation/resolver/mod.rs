@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use super::files::{FileId, Files, Paths, distance, extension};
+use super::files::{FileId, Files, Paths, distance, extension, is_for_other_platform};
 use super::model::{Expr, ExprId, ParsedFile, Role, ScopeId, ScopeKind, Space};
 use crate::SymbolKind;
 use crate::languages::is_test;
@@ -20,9 +20,11 @@ pub(super) use workspace::Wanted;
 use workspace::{Loaded, SearchKey};
 
 const MAX_DEFINITIONS: usize = 20;
-/// Steps for one occurrence of a name, within the time limit and after it.
+/// Steps for one occurrence of a name.
 const MAX_STEPS: usize = 10_000;
-const MAX_LATE_STEPS: usize = 50;
+/// Steps for all occurrences together after the time limit.
+const MAX_LATE_STEPS: usize = 10_000;
+const STEPS_BETWEEN_CHECKS: usize = 64;
 /// Limit on nested lookups and inferences, which bounds the stack.
 const MAX_DEPTH: usize = 96;
 
@@ -114,9 +116,13 @@ pub struct Resolver<'a> {
     /// The file with the name that is being resolved.
     origin: FileNo,
     steps: usize,
+    /// What is left of [`MAX_LATE_STEPS`], once the time limit has passed.
+    late_steps: Option<usize>,
     depth: usize,
-    /// How often steps or depth ran out. A value that was computed meanwhile is not kept.
+    /// How often a limit has stopped a lookup. A value that was computed meanwhile is not kept.
     interruptions: usize,
+    /// Whether that happened for the last name, which can then mean more than it seems to.
+    was_interrupted: bool,
     /// Imports that are being followed, scopes whose globs are being evaluated, and members that are being looked up.
     /// Each can lead back to itself.
     following: Vec<Place>,
@@ -160,8 +166,10 @@ impl<'a> Resolver<'a> {
             values: HashMap::new(),
             origin: 0,
             steps: 0,
+            late_steps: None,
             depth: 0,
             interruptions: 0,
+            was_interrupted: false,
             following: Vec::new(),
             expanding: Vec::new(),
             visiting: HashSet::new(),
@@ -214,7 +222,15 @@ impl<'a> Resolver<'a> {
         for occurrence in parsed.occurrences.iter().filter(|it| Some(it.name) == name) {
             let usage = Usage::of(file, &parsed, &target.name, occurrence.expr);
             let meaning = self.resolve(file, occurrence.expr);
-            let confidence = self.compare(target, &meant, &usage, &meaning);
+            let mut confidence = self.compare(target, &meant, &usage, &meaning);
+            // The key in a literal of an unknown type can be a member, whatever else it is.
+            if let Expr::Or(first, _) = parsed.expr(occurrence.expr)
+                && let Expr::Member { of, .. } = parsed.expr(*first)
+                && self.value(file, *of) == Value::Unknown
+            {
+                confidence =
+                    confidence.min(self.compare(target, &meant, &usage, &Meaning::Unknown));
+            }
             let is_definition = matches!(parsed.expr(occurrence.expr), Expr::Defined(_));
             let name = parsed.range(occurrence.start, occurrence.name);
             let reference = Reference { name, confidence, is_definition };
@@ -237,27 +253,36 @@ impl<'a> Resolver<'a> {
 
     fn resolve(&mut self, file: FileNo, expr: ExprId) -> Meaning {
         self.origin = file;
-        self.steps = if self.is_late() { MAX_LATE_STEPS } else { MAX_STEPS };
-        self.meaning(file, expr, None)
+        self.steps = MAX_STEPS;
+        self.is_late();
+        let interruptions = self.interruptions;
+        let meaning = self.meaning(file, expr, None);
+        self.was_interrupted = self.interruptions != interruptions;
+        if self.was_interrupted { meaning.doubted().found_or(|| Meaning::Unknown) } else { meaning }
     }
 
     /// Runs one step of a recursion, unless steps or depth have run out.
     fn step<T: Default>(&mut self, run: impl FnOnce(&mut Self) -> T) -> T {
-        if self.steps == 0 || self.depth >= MAX_DEPTH {
+        if self.steps.is_multiple_of(STEPS_BETWEEN_CHECKS) {
+            self.is_late();
+        }
+        if self.steps == 0 || self.late_steps == Some(0) || self.depth >= MAX_DEPTH {
             self.interruptions += 1;
             return T::default();
         }
         self.steps -= 1;
+        self.late_steps = self.late_steps.map(|left| left - 1);
         self.depth += 1;
         let result = run(self);
         self.depth -= 1;
         result
     }
 
-    /// Returns the places of a meaning, without those in a prelude.
+    /// Returns the places of a meaning that the indexed code defines.
     fn found(&self, meaning: &Meaning) -> Vec<Place> {
         let places = meaning.hits().iter().map(|hit| hit.place);
-        places.filter(|place| !self.is_prelude(place.file)).collect()
+        let is_import = |place| self.binding(place).is_some_and(|it| it.role == Role::Import);
+        places.filter(|&place| !self.is_prelude(place.file) && !is_import(place)).collect()
     }
 
     fn is_external(&self, meaning: &Meaning) -> bool {
@@ -326,7 +351,12 @@ impl<'a> Resolver<'a> {
         }
         match scope.kind {
             ScopeKind::Block => usage.query.space == Space::KEYWORD,
-            ScopeKind::Module => usage.is_guess || !usage.is_member || *meaning == Meaning::Absent,
+            ScopeKind::Module => {
+                usage.is_guess
+                    || self.was_interrupted
+                    || !usage.is_member
+                    || *meaning == Meaning::Absent
+            }
             ScopeKind::Type | ScopeKind::Extension(_) => {
                 usage.is_member || rules.members == super::languages::Members::Implicit
             }
@@ -376,7 +406,7 @@ impl<'a> Resolver<'a> {
             container.is_none_or(|it| user.parsed.name_id(owner.parsed.name(it)).is_none()),
             from != place.file,
             distance(&user.id.path, &owner.id.path),
-            is_for_other_platform(&owner.id.path),
+            owner.parsed.is_for_other_platform || is_for_other_platform(&owner.id.path),
         )
     }
 
@@ -392,35 +422,4 @@ impl<'a> Resolver<'a> {
             confidence,
         }
     }
-}
-
-/// Whether a path names a system or processor other than Linux on x86-64, whose definitions come first.
-fn is_for_other_platform(path: &str) -> bool {
-    const PLATFORMS: &[&str] = &[
-        "386",
-        "aix",
-        "android",
-        "arm",
-        "arm64",
-        "darwin",
-        "dragonfly",
-        "freebsd",
-        "ios",
-        "js",
-        "loong64",
-        "mips",
-        "mips64",
-        "netbsd",
-        "openbsd",
-        "plan9",
-        "ppc64",
-        "riscv64",
-        "s390x",
-        "solaris",
-        "wasip1",
-        "wasm",
-        "windows",
-    ];
-    let stem = path.rsplit_once('.').map_or(path, |(stem, _)| stem);
-    stem.split(['/', '_']).any(|word| PLATFORMS.contains(&word))
 }

@@ -3,15 +3,15 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::{FileNo, Place, Resolver};
-use crate::navigation::files::{FileId, Paths, Search, folder};
+use super::{FileNo, MAX_LATE_STEPS, Place, Resolver};
+use crate::navigation::files::{FileId, Paths, Search, folder, is_for_other_platform};
 use crate::navigation::languages::Rules;
 use crate::navigation::model::{Binding, ParsedFile, Role, Scope};
 
 /// Files that are read for one search.
 const MAX_CANDIDATES: usize = 12;
 /// Limit on the results of a search by path, of which few are read.
-const MAX_PATHS: usize = 32;
+const MAX_PATHS: usize = 64;
 /// Bindings of one name in one file that are considered, and the results of that.
 const MAX_SCANNED: usize = 4096;
 const MAX_FOUND: usize = 64;
@@ -79,9 +79,16 @@ impl Resolver<'_> {
     }
 
     pub(super) fn is_late(&mut self) -> bool {
-        let is_late = self.started.elapsed() > self.limits.time;
-        self.was_cut |= is_late;
-        is_late
+        if self.late_steps.is_none() && self.started.elapsed() >= self.limits.time {
+            self.late_steps = Some(MAX_LATE_STEPS);
+            self.was_cut = true;
+        }
+        self.late_steps.is_some()
+    }
+
+    fn refuse(&mut self) {
+        self.was_cut = true;
+        self.interruptions += 1;
     }
 
     /// Loads a file regardless of the limits.
@@ -115,7 +122,7 @@ impl Resolver<'_> {
     pub(crate) fn load(&mut self, id: &FileId) -> Option<FileNo> {
         if !self.numbers.contains_key(id) {
             if self.limits.files == 0 || self.is_late() {
-                self.was_cut = true;
+                self.refuse();
                 return None;
             }
             self.limits.files -= 1;
@@ -132,6 +139,7 @@ impl Resolver<'_> {
         let near = self.id(from).clone();
         let (extensions, limit) = match paths {
             Paths::Exact(_) | Paths::Suffix(_) => (&[][..], MAX_PATHS),
+            Paths::Folder(_) => (self.rules(from).extensions, MAX_PATHS),
             _ => (self.rules(from).extensions, MAX_CANDIDATES),
         };
         let is_fixed = !everywhere && matches!(paths, Paths::Exact(_) | Paths::Folder(_));
@@ -147,13 +155,16 @@ impl Resolver<'_> {
             return found.clone();
         }
         if self.limits.searches == 0 || self.is_late() {
-            self.was_cut = true;
+            self.refuse();
             return Rc::default();
         }
         self.limits.searches -= 1;
         let search =
             Search { near: &near, everywhere, defines, mentions, paths, extensions, limit };
-        let found: Rc<[FileId]> = self.files.find(&search).into_iter().take(limit).collect();
+        let mut found = self.files.find(&search);
+        found.truncate(limit);
+        found.sort_by_key(|id| is_for_other_platform(&id.path) && *id != near);
+        let found: Rc<[FileId]> = found.into();
         self.searches.insert(key, found.clone());
         found
     }

@@ -180,7 +180,7 @@ fn object(b: &mut Builder<'_>, node: Node<'_>, expected: ExprId) -> ExprId {
                 "method_definition" => (Method, types::method(b, part, declared).1),
                 "shorthand_property_identifier" => (Property, b.name(part, VALUE)),
                 _ => {
-                    let spread = b.read(part);
+                    let spread = b.read_as(part, expected);
                     b.current().bases.push(spread);
                     continue;
                 }
@@ -222,7 +222,9 @@ fn assignment(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     let is_exported = matches!(b.text(object), "exports" | "module.exports");
     let is_prototype = b.text(object.field("property")) == "prototype";
     let class = b.enclosing_type().filter(|&it| b.file.scope(it).name.is_some());
+    let is_bound_method = b.text(right.field("function").field("object")) == b.text(left);
     let is_new_field = object.is("this")
+        && !is_bound_method
         && class.is_some_and(|it| {
             b.declared_in(it, b.text(name)).is_none() && b.file.scope(it).bases.is_empty()
         });

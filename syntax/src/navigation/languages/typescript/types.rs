@@ -135,7 +135,10 @@ fn heritage(b: &mut Builder<'_>, node: Node<'_>) -> Vec<ExprId> {
 }
 
 fn members(b: &mut Builder<'_>, body: Option<Node<'_>>) {
-    for member in body.parts() {
+    // An assignment in a method defines a field only if the class declares none.
+    let (methods, fields): (Vec<_>, Vec<_>) =
+        body.parts().partition(|it| it.is("method_definition"));
+    for member in fields.into_iter().chain(methods) {
         let name = member.field("name").or_else(|| member.field("property"));
         match member.kind() {
             "method_definition" | "method_signature" | "abstract_method_signature" => {
