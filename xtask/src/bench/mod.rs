@@ -18,6 +18,7 @@ mod latency;
 mod load;
 mod machine;
 mod measure;
+mod navigation;
 mod patterns;
 mod plot;
 mod push;
@@ -79,6 +80,8 @@ enum Instead {
     Forge(forge::Options),
     /// Many issues, read from a forge and searched
     Issues(issues::Options),
+    /// Definitions and references in given folders, compared with those of compilers
+    Navigation(navigation::Options),
     /// First pages with and without traces
     Traces(traces::Options),
 }
@@ -165,6 +168,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         Some(Instead::Definitions(options)) => definitions::run(options),
         Some(Instead::Forge(options)) => forge::run(options),
         Some(Instead::Issues(options)) => issues::run(options),
+        Some(Instead::Navigation(options)) => navigation::run(options),
         Some(Instead::Traces(options)) => traces::run(options),
         None => measure(&options.measure),
     }
