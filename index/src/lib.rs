@@ -11,6 +11,7 @@
 
 mod attributes;
 mod bits;
+mod commit;
 pub mod document;
 pub mod encoding;
 pub mod error;
@@ -42,6 +43,7 @@ pub mod symbols {
     pub use aeterna_syntax::{Extractor, Limits, Symbol, SymbolError, SymbolKind};
 }
 
+pub use commit::{CommitKey, FileDiff, FileStatus, NewCommit};
 pub use document::{
     ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts, OmitReason, Part,
     PathAttributes, ReadError, RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange,
@@ -50,8 +52,8 @@ pub use document::{
 pub use error::IndexError;
 pub use options::{NoProgress, ProgressSink, ShardOptions, release_memory, yield_to_searches};
 pub use shard::{
-    Applied, Changed, Damage, Exported, ExportedFile, History, HistoryGaps, HistoryUpdate,
-    LastChange, MANIFEST_FILE, Maintenance, OmittedContent, OmittedFile, Shard, ShardSet,
-    ShardStats, Snapshot,
+    Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, Exported, ExportedFile, History,
+    HistoryCut, HistoryGaps, HistoryUpdate, LastChange, MANIFEST_FILE, Maintenance, OmittedContent,
+    OmittedFile, Shard, ShardSet, ShardStats, Snapshot, StoredCommits,
 };
 pub use ticket::{Ticket, TicketKind};

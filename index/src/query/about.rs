@@ -90,8 +90,8 @@ pub(super) struct KindQualifiers {
 impl Interpreter<'_> {
     pub(super) fn scope_of_words(&self) -> Scope {
         match self.about {
-            About::Code | About::Any => Scope::Either,
-            About::Tickets(_) => Scope::Content,
+            About::Code | About::Any if self.history.is_none() => Scope::Either,
+            About::Code | About::Any | About::Tickets(_) => Scope::Content,
         }
     }
 

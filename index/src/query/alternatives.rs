@@ -104,7 +104,7 @@ fn group<'a>(start: usize, rest: &mut impl Iterator<Item = &'a Token>) -> Item {
 
 fn role(qualifier: Option<Qualifier>) -> Role {
     match qualifier {
-        None | Some(Qualifier::Content | Qualifier::Symbol) => Role::Text,
+        None | Some(Qualifier::Content | Qualifier::Symbol | Qualifier::Field(_)) => Role::Text,
         Some(Qualifier::Path | Qualifier::File) => Role::Path,
         Some(
             Qualifier::Type

@@ -94,6 +94,7 @@ fn has_uppercase(raw: &Raw, regexp: bool) -> bool {
         Raw::Term(term) => {
             let (searched, regex) = match &term.name {
                 Name::None | Name::Known(Qualifier::Content) => (true, regexp),
+                Name::Known(Qualifier::Field(field)) => (!field.is_person(), regexp),
                 Name::Known(Qualifier::File) => (true, true),
                 Name::Known(Qualifier::Path | Qualifier::Symbol) => (true, false),
                 _ => (false, false),

@@ -216,6 +216,13 @@ fn day_number(year: i64, month: i64, day: i64) -> Option<i64> {
 
 /// Returns the month of a second since 1970, such as `2026-11`, which `updated:` accepts.
 pub(crate) fn month(seconds: i64) -> String {
+    let mut text = day(seconds);
+    text.truncate(text.len() - "-31".len());
+    text
+}
+
+/// Returns the day of a second since 1970, such as `2026-11-21`.
+pub(crate) fn day(seconds: i64) -> String {
     // Source of both conversions: howardhinnant.github.io/date_algorithms.html
     let shifted = seconds.div_euclid(DAY).saturating_add(719_468);
     let (era, day_of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
@@ -224,7 +231,8 @@ pub(crate) fn month(seconds: i64) -> String {
     let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
     let month = ((5 * day_of_year + 2) / 153 + 2) % 12 + 1;
     let year = year_of_era + era * 400 + i64::from(month <= 2);
-    format!("{year:04}-{month:02}")
+    let day = day_of_year - (153 * ((5 * day_of_year + 2) / 153) + 2) / 5 + 1;
+    format!("{year:04}-{month:02}-{day:02}")
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::dates::DateRange;
+use super::history::Field;
 use super::names::NameMatch;
 use super::tree::{
     Case, Filter, Inclusion, Matcher, Node, Pattern, ResultType, Scope, Select, Visibility,
@@ -32,14 +33,15 @@ fn write_list(f: &mut fmt::Formatter<'_>, name: &str, children: &[Node]) -> fmt:
 
 impl fmt::Display for Pattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let field = Field::of(&self.scope);
         let scope = match self.scope {
             Scope::Either => "text",
             Scope::Content => "content",
             Scope::Path => "path",
-            Scope::Symbol { .. } => "symbol",
+            Scope::Symbol { .. } => field.map_or("symbol", Field::as_str),
         };
         write!(f, "({scope} {}", self.matcher)?;
-        if let Scope::Symbol { container: Some(container) } = &self.scope {
+        if let (Scope::Symbol { container: Some(container) }, None) = (&self.scope, field) {
             write!(f, " in {container:?}")?;
         }
         f.write_str(match self.case {

@@ -60,9 +60,9 @@ pub(super) fn advice(name: &str, value: &str) -> Option<Advice> {
         "size" if value.starts_with(|c: char| c.is_ascii_digit() || "<>*".contains(c)) => {
             explain("documents cannot be chosen by their size")
         }
-        "message" | "msg" | "committer" => explain(
-            "commits are not searched; `author:` and `updated:` are for a file's last change",
-        ),
+        "message" | "msg" | "committer" => {
+            explain("`message:` and `committer:` need `type:commit` or `type:diff`")
+        }
         _ => None,
     }
 }

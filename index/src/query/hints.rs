@@ -3,6 +3,7 @@
 use super::command_line;
 use super::error::{Alert, AlertCode};
 use super::group::Raw;
+use super::history::Field;
 use super::interpret::{Interpreter, quote};
 use super::lex::{Form, Name, Term, split_name};
 use super::names::NameMatch;
@@ -61,6 +62,12 @@ pub(super) fn word(term: &Term, interpreter: &mut Interpreter<'_>) {
             Some(&format!("/{}/", text.replace('/', "\\/"))),
         );
     } else if let Some((name, value)) = split_name(text) {
+        if interpreter.history.is_none() && !value.is_empty() && Field::named(name).is_some() {
+            let message = format!("`{name}:` is searched for as text: it needs `type:diff`");
+            let instead = format!("type:diff {text}");
+            let code = AlertCode::LooksLikeQualifier;
+            return interpreter.alert_with(code, &term.position, message, Some(&instead));
+        }
         let hint = match value.is_empty() {
             true => "a qualifier's value follows it without a space",
             false => "there is no such qualifier",

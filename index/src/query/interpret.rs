@@ -8,6 +8,7 @@ use super::error::{Alert, AlertCode, ErrorCode, QueryError};
 use super::foreign;
 use super::group::Raw;
 use super::hints;
+use super::history::{Field, HistoryKind};
 use super::lex::{Form, Name, Term};
 use super::options::ParseOptions;
 use super::qualifiers::{self, Qualifier};
@@ -21,6 +22,7 @@ pub(super) struct Interpreter<'a> {
     /// Whether bare words are regular expressions.
     pub regexp: bool,
     pub about: About,
+    pub history: Option<HistoryKind>,
     pub kind_qualifiers: KindQualifiers,
     pub query_options: QueryOptions,
     pub alerts: Vec<Alert>,
@@ -97,8 +99,14 @@ impl Interpreter<'_> {
         }
         match &term.name {
             Name::None => self.word(term, case).map(Some),
+            Name::Known(Qualifier::Field(field)) if self.history.is_some() => {
+                self.field(*field, term, case).map(Some)
+            }
+            Name::Known(Qualifier::Author) if self.history.is_some() => {
+                self.field(Field::Author, term, case).map(Some)
+            }
             // In searches of code, these names are plain text.
-            Name::Known(Qualifier::Milestone | Qualifier::Mentions)
+            Name::Known(Qualifier::Milestone | Qualifier::Mentions | Qualifier::Field(_))
                 if self.about == About::Code =>
             {
                 checked(Pattern {
@@ -110,6 +118,7 @@ impl Interpreter<'_> {
                 .map(Some)
             }
             Name::Other(name) => Err(self.unknown(name, term)),
+            Name::Known(Qualifier::Field(field)) => Err(self.unknown(field.as_str(), term)),
             Name::Known(Qualifier::Is) if About::of_value(&term.value.text).is_some() => {
                 self.option(Qualifier::Type, term, place).map(|()| None)
             }
@@ -183,6 +192,11 @@ impl Interpreter<'_> {
                 format!("{message}; to search for the text, write `{quoted}`"),
             )
         };
+        if let Some(field) = Field::named(name) {
+            let kind = field.kind().as_str();
+            let error = error(format!("`{name}:` is for the history: add `type:{kind}`"));
+            return error.with_rewrite(format!("type:{kind} {}", self.input.trim()));
+        }
         if let Some(advice) = foreign::advice(name, &term.value.text) {
             let error = error(format!("there is no qualifier `{name}:` here: {}", advice.message));
             return match advice.replacement {

@@ -5,6 +5,7 @@ use std::ops::Range;
 use super::command_line::is_option;
 use super::foreign;
 use super::hints::looks_like_regex;
+use super::history::{Field, may_be_of_history};
 use super::qualifiers::{self, Qualifier};
 
 /// Meaning of bare words.
@@ -171,7 +172,7 @@ impl Lexer<'_> {
     fn is_regex(&self, name: &Name) -> bool {
         match name {
             Name::Known(Qualifier::File | Qualifier::Repository) => true,
-            Name::Known(Qualifier::Content) | Name::None => self.regexp,
+            Name::Known(Qualifier::Content | Qualifier::Field(_)) | Name::None => self.regexp,
             _ => false,
         }
     }
@@ -188,6 +189,9 @@ impl Lexer<'_> {
         }
         if let Some(qualifier) = qualifiers::find(name) {
             return (Name::Known(qualifier), value_start);
+        }
+        if let Some(field) = Field::named(name).filter(|_| may_be_of_history(self.input)) {
+            return (Name::Known(Qualifier::Field(field)), value_start);
         }
         let word = value.split(char::is_whitespace).next().unwrap_or(value);
         if foreign::advice(name, word).is_some() || !qualifiers::misspelled(name).is_empty() {
@@ -263,7 +267,8 @@ impl Lexer<'_> {
         let word = if self.open > 0 { word.trim_end_matches(')') } else { word };
         let source = word.strip_prefix('/')?.strip_suffix('/')?;
         let is_regex = match name {
-            Name::None | Name::Known(Qualifier::Content | Qualifier::Symbol) => {
+            Name::None
+            | Name::Known(Qualifier::Content | Qualifier::Symbol | Qualifier::Field(_)) => {
                 looks_like_regex(source) || source.contains("[^")
             }
             // `.*` and classes also occur in globs.

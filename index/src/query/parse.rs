@@ -6,6 +6,7 @@ use super::command_line;
 use super::error::{Alert, AlertCode, ErrorCode, QueryError};
 use super::group::{Failure, Raw, group};
 use super::hints;
+use super::history::HistoryKind;
 use super::interpret::{Interpreter, quote};
 use super::lex::{Broken, Form, Name, PatternType, Term, Token, Value, split_name, tokens};
 use super::options::ParseOptions;
@@ -116,6 +117,7 @@ fn interpret(
         options,
         regexp: pattern_type == PatternType::Regexp,
         about: About::of(tokens),
+        history: HistoryKind::of(tokens),
         kind_qualifiers: KindQualifiers::default(),
         query_options: QueryOptions::default(),
         alerts: Vec::new(),
@@ -123,6 +125,7 @@ fn interpret(
         unknown_attributes: Vec::new(),
     };
     let mut root = interpreter.scope(raw, Case::Insensitive, false)?;
+    interpreter.check_history(tokens)?;
     interpreter.check_misfits()?;
     if pattern_type != PatternType::Question {
         alternatives::ungrouped(tokens, &mut interpreter);

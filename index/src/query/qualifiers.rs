@@ -1,5 +1,7 @@
 //! Names of the qualifiers, and corrections of misspelled ones.
 
+use super::history::Field;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Qualifier {
     Repository,
@@ -30,6 +32,8 @@ pub(super) enum Qualifier {
     Timeout,
     Case,
     PatternType,
+    /// Only in queries of the history.
+    Field(Field),
 }
 
 impl Qualifier {

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use super::about::About;
 use super::error::{AlertCode, ErrorCode, QueryError};
+use super::history::HistoryKind;
 use super::interpret::{Interpreter, Nesting};
 use super::lex::Term;
 use super::qualifiers::Qualifier;
 use super::tree::{Count, ResultType, Select};
 use crate::symbols::SymbolKind;
 
-const TYPES: &str =
-    "`file`, `path`, `repo`, `symbol`, `issue`, `pr`, `wiki`, `user`, `org` or `any`";
+const TYPES: &str = "`file`, `path`, `repo`, `symbol`, `diff`, `commit`, `issue`, `pr`, `wiki`, `user`, `org` or `any`";
 const SELECTS: &str = "`repo`, `file`, `content`, `symbol`, or a kind of symbol such as \
      `symbol.function`";
 
@@ -90,13 +90,7 @@ impl Interpreter<'_> {
             "path" => return Ok(ResultType::Path),
             "repo" => return Ok(ResultType::Repository),
             "symbol" => return Ok(ResultType::Symbol),
-            "commit" | "diff" => {
-                return Err(QueryError::new(
-                    ErrorCode::NotSupportedHere,
-                    term.position.clone(),
-                    format!("`type:{value}` cannot be searched here; what can is {TYPES}"),
-                ));
-            }
+            _ if HistoryKind::of_term(term).is_some() => return Ok(self.query_options.result_type),
             "filename" => "type:path",
             "filematch" | "code" => "type:file",
             "repository" | "repositories" => "type:repo",

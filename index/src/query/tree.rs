@@ -84,7 +84,7 @@ pub enum Scope {
     Symbol {
         /// The enclosing name, as written before the last `::`, `.`, `#`, `->` or `\`. It must equal the full path of
         /// the enclosing definitions, package, namespace or module, or the last names of that path, in the pattern's
-        /// case.
+        /// case. In a query of the history, it names a part of a commit instead, such as `field added`.
         container: Option<String>,
     },
 }

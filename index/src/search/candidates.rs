@@ -10,13 +10,14 @@ use super::compile::{Atom, Compiled, CompiledFilter, Expr};
 use super::definitions::languages_of;
 use super::pace::{Pace, Stopped};
 use super::repositories::info_passes;
-use super::response::{SearchError, Visible};
+use super::response::{SKIPPED_ITEMS, SearchError, Visible};
 use super::units::{blocks_of_paths, units_of, visible_units};
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{OmitReason, RepositoryId};
 use crate::languages::Language;
 use crate::plan::Plan;
+use crate::query::Field;
 use crate::query::tree::{Filter, Scope};
 use crate::segment::View;
 use crate::segment::tables::{Blob, PATH_BLOCK, flag};
@@ -51,6 +52,8 @@ pub(crate) struct SegmentCandidates<'a> {
     pub(crate) filters: Vec<Bits>,
     /// Number of documents that may match but have no content in the index, by reason.
     pub(crate) omitted: Vec<(OmitReason, u64)>,
+    /// The first of these documents, in a search of the history, which does not count them.
+    pub(crate) unsearched: Vec<u32>,
     /// Languages of the documents that pass the filters, if the query asks for definitions.
     pub(crate) languages: Vec<Language>,
     /// Bytes read from the lists of paths.
@@ -156,6 +159,9 @@ pub(crate) fn candidates<'a>(
     }
     // If the filters leave no document, the paths need not be read.
     let mut left = finder.left_by_filters(&query.expr, &filters, &allowed);
+    if let Some(kind) = query.history {
+        left.and(finder.view.commits().of_kind(kind));
+    }
     let mut paths = Vec::with_capacity(query.atoms.len());
     for atom in &query.atoms {
         paths.push(match left.is_empty() {
@@ -170,7 +176,16 @@ pub(crate) fn candidates<'a>(
         true => finder.languages(left.clone(), &query.expr, &paths),
         false => Vec::new(),
     };
-    let mut omitted = finder.omitted(&left, &filters, &paths);
+    let (mut omitted, mut unsearched) = (Vec::new(), Vec::new());
+    for (reason, documents) in finder.omitted(&left, &filters, &paths) {
+        match query.history {
+            None => omitted.push((reason, u64::from(documents.count()))),
+            Some(_) if reason.may_hide_text() => {
+                unsearched.extend(documents.iter().take(SKIPPED_ITEMS));
+            }
+            Some(_) => {}
+        }
+    }
     if let Some(withheld) = withheld
         && query.searches_text()
     {
@@ -189,6 +204,7 @@ pub(crate) fn candidates<'a>(
         paths,
         filters,
         omitted,
+        unsearched,
         languages,
         path_bytes,
         read,
@@ -283,6 +299,9 @@ impl Finder<'_, '_> {
                 self.of_documents(|document| document.flags & flag::GENERATED != 0)
             }
             Filter::Author(part) => return self.by_author(part),
+            Filter::Updated(range) if self.query.history.is_some() => {
+                self.view.commits().documents(|commit| range.contains(i64::from(commit.seconds)))
+            }
             Filter::Updated(range) => {
                 return self.of_changes(|_, change| range.contains(change.seconds));
             }
@@ -331,7 +350,7 @@ impl Finder<'_, '_> {
                 set.insert(number);
             }
         }
-        set
+        self.query.of_files(&self.view, set)
     }
 
     fn of_revisions(&self, keep: impl Fn(Option<&str>, &str) -> bool) -> Bits {
@@ -380,8 +399,8 @@ impl Finder<'_, '_> {
         languages_of(left.iter().map(language))
     }
 
-    /// Counts the documents without content in the index that might match with it.
-    fn omitted(&self, left: &Bits, filters: &[Bits], paths: &[Bits]) -> Vec<(OmitReason, u64)> {
+    /// Returns the documents without content in the index that might match with it.
+    fn omitted(&self, left: &Bits, filters: &[Bits], paths: &[Bits]) -> Vec<(OmitReason, Bits)> {
         if left.is_empty() || !self.query.searches_text() {
             return Vec::new();
         }
@@ -391,12 +410,12 @@ impl Finder<'_, '_> {
         }
         let mut open = self.matches_with_any_content(&self.query.expr, false, filters, paths);
         open.and(left);
-        let counts = omitted.iter().map(|(reason, documents)| {
+        let sets = omitted.iter().map(|(reason, documents)| {
             let mut documents = documents.clone();
             documents.and(&open);
-            (*reason, u64::from(documents.count()))
+            (*reason, documents)
         });
-        counts.filter(|(_, count)| *count > 0).collect()
+        sets.filter(|(_, documents)| !documents.is_empty()).collect()
     }
 
     /// Returns the documents that would satisfy the expression, or its negation, with suitable content.
@@ -459,6 +478,9 @@ impl Finder<'_, '_> {
     /// Returns the visible documents whose path the atom matches. The set is exact unless a limit is reached.
     fn paths(&mut self, atom: &Atom, allowed: &Bits, pace: &Pace) -> Result<Bits, IndexError> {
         let mut found = Bits::none(self.documents());
+        if atom.field.is_some_and(Field::is_person) {
+            return Ok(self.view.commits().by_person(atom, pace));
+        }
         if !atom.in_path {
             return Ok(found);
         }
@@ -470,14 +492,15 @@ impl Finder<'_, '_> {
                 if !allowed.contains(document) {
                     continue;
                 }
-                match atom.finds.is_match(self.view.path(document), pace) {
+                let Some(path) = self.query.path_of(&self.view, document) else { continue };
+                match atom.finds.is_match(path, pace) {
                     Ok(true) => found.insert(document),
                     Ok(false) => {}
                     Err(Stopped) => return Ok(found),
                 }
             }
         }
-        Ok(found)
+        Ok(self.query.of_files(&self.view, found))
     }
 
     /// Returns the documents of units, and the empty ones if an empty text matches.
@@ -508,6 +531,11 @@ impl Finder<'_, '_> {
             Expr::Atom(number) => {
                 let atom = &self.query.atoms[*number];
                 let mut may = self.documents_of_units(&units[*number], atom.plan.min_len == 0);
+                if atom.field == Some(Field::Message) {
+                    let commits = self.view.commits();
+                    may.and(&commits.messages);
+                    may = commits.widened(&may);
+                }
                 may.or(&paths[*number]);
                 Sets { may, sure: paths[*number].clone() }
             }

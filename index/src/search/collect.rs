@@ -81,6 +81,13 @@ impl<'a> Collector<'a> {
             *self.languages.entry(language).or_default() += 1;
         }
         let (segment, document) = (verified.segment as usize, verified.document as usize);
+        if self.running.query.history.is_some() {
+            let commits = self.running.segments[segment].view.commits();
+            let Some(commit) = commits.of(verified.document) else { return };
+            *self.days.entry(i64::from(commit.seconds).div_euclid(DAY)).or_default() += 1;
+            *self.authors.entry(&commits.people[commit.author as usize]).or_default() += 1;
+            return;
+        }
         let Some(change) = self.changes[segment][document] else { return };
         *self.days.entry(change.seconds.div_euclid(DAY)).or_default() += 1;
         let history = self.running.segments[segment].snapshot.histories.get(&repository);

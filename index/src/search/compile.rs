@@ -11,8 +11,8 @@ use crate::query::tree::{
     Case, Filter, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
 };
 use crate::query::{
-    self, About, Condition, LanguageNames, Meant, NameMatcher, ParseOptions, QueryError, Together,
-    parse, simplify,
+    self, About, Condition, Field, HistoryKind, LanguageNames, Meant, NameMatcher, ParseOptions,
+    QueryError, Together, parse, simplify,
 };
 use crate::symbols::package::components;
 use crate::ticket::Test;
@@ -46,6 +46,11 @@ impl LanguageNames for Linguist {
 /// Returns the kind of documents that a query searches; code by default.
 pub fn about(query: &str) -> About {
     query::about(query, &ParseOptions::new(&Linguist))
+}
+
+/// Returns the kind of results if a query searches the history.
+pub fn history_kind(query: &str) -> Option<HistoryKind> {
+    query::history_kind(query, &ParseOptions::new(&Linguist))
 }
 
 /// Reads a query as users of other tools may have meant it, for one that finds nothing.
@@ -127,6 +132,7 @@ pub(crate) struct Atom {
     pub(crate) in_content: bool,
     pub(crate) in_path: bool,
     pub(crate) symbol: Option<SymbolScope>,
+    pub(crate) field: Option<Field>,
     /// Folded text of a literal, for ranking and for finding definitions by name.
     pub(crate) folded: Option<String>,
     /// Whether matches are shown. They are not under a NOT.
@@ -165,6 +171,7 @@ pub(crate) struct Compiled {
     pub(crate) filters: Vec<CompiledFilter>,
     pub(crate) options: QueryOptions,
     pub(crate) about: About,
+    pub(crate) history: Option<HistoryKind>,
     pub(crate) alerts: Vec<Alert>,
     /// Filters on attributes of repositories, each with the alert for when no repository has the attribute.
     pub(crate) unknown_attributes: Vec<(Filter, Alert)>,
@@ -215,6 +222,7 @@ pub(crate) fn compile_query(text: &str) -> Result<Compiled, SearchError> {
         filters: Vec::new(),
         options: query.options,
         about: about(text),
+        history: history_kind(text),
         alerts: query.alerts.into_iter().map(Alert::from).collect(),
         unknown_attributes: query
             .unknown_attributes
@@ -237,12 +245,13 @@ impl Compiled {
         let asks = |ready: &CompiledFilter| {
             matches!(ready, CompiledFilter::Other(Filter::Author(_) | Filter::Updated(_)))
         };
-        self.filters.iter().any(asks)
+        self.history.is_none() && self.filters.iter().any(asks)
     }
 
     /// Returns whether documents without their text in the index may be missing from the results.
     pub(crate) fn searches_text(&self) -> bool {
-        self.question.is_some() || self.atoms.iter().any(|atom| atom.in_content)
+        let searches = |atom: &Atom| atom.in_content && atom.field != Some(Field::Message);
+        self.question.is_some() || self.atoms.iter().any(searches)
     }
 
     pub(crate) fn reads_content(&self) -> bool {
@@ -322,7 +331,9 @@ impl Compiled {
             None => Finds::Regex(Box::new(Expression::new(&pattern)?)),
         };
         let wants_symbols = self.wants_symbols();
+        let field = Field::of(&pattern.scope);
         let symbol = match &pattern.scope {
+            _ if field.is_some() => None,
             Scope::Symbol { container } => {
                 let names = container.as_deref().map(components).unwrap_or_default();
                 let in_case = |name: String| in_case(&pattern, &name);
@@ -343,17 +354,19 @@ impl Compiled {
         };
         let in_content = !paths_only
             && symbol.is_none()
-            && matches!(pattern.scope, Scope::Either | Scope::Content);
+            && matches!(pattern.scope, Scope::Either | Scope::Content)
+            || field.is_some_and(|field| !field.is_person());
         let folded = match &pattern.matcher {
             Matcher::Literal(text) => Some(fold(text)),
             Matcher::Regex(_) => None,
         };
-        Ok(Atom { plan, finds, in_content, in_path, symbol, folded, positive, pattern })
+        Ok(Atom { plan, finds, in_content, in_path, symbol, field, folded, positive, pattern })
     }
 
     pub(crate) fn plan_text(&self) -> String {
         let lines = self.atoms.iter().map(|atom| {
             let scope = match (&atom.symbol, atom.in_content, atom.in_path) {
+                _ if let Some(field) = atom.field => field.as_str(),
                 (Some(_), ..) => "symbol",
                 (None, true, true) => "content or path",
                 (None, true, false) => "content",

@@ -92,7 +92,11 @@ impl Mode {
         Self {
             exhaustive,
             page: page(&query.options, request),
-            first_window: first_window(cursor.share),
+            first_window: match query.history {
+                // The order is known beforehand, so a larger window would not find better results.
+                Some(_) => first_window(cursor.share.saturating_mul(4)),
+                None => first_window(cursor.share),
+            },
             next_window: next_window(cursor.share),
             repositories,
             symbols,
@@ -429,6 +433,7 @@ fn all_candidates<'a>(
         .collect();
     let wants_all = mode.exhaustive
         || query.about != About::Code
+        || query.history.is_some()
         || query.atoms.iter().any(|atom| atom.symbol.is_some());
     let of_segment = |(): &mut (), (number, part): (usize, (usize, &'a Snapshot, &'a Loaded))| {
         let (shard, snapshot, loaded) = part;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::budget::Stop;
 use super::candidates::{SegmentCandidates, unknown_revisions};
+use super::history;
 use super::response::{Alert, SKIPPED_ITEMS, SearchError, SkipReason, Skipped};
 use super::running::Running;
 use crate::document::{OmitReason, RepositoryId};
@@ -125,6 +126,9 @@ pub(super) fn reasons(running: Running) -> Vec<Skipped> {
             "symbols of some files are still being read; ask again in a moment".to_owned(),
             Vec::new(),
         );
+    }
+    if query.history.is_some() {
+        skipped.extend(history::reasons(running));
     }
     skipped
 }

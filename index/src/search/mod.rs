@@ -15,6 +15,7 @@ mod expression;
 mod facets;
 mod gather;
 mod held;
+mod history;
 mod interruptible;
 mod key;
 mod left_out;
@@ -46,15 +47,19 @@ mod workers;
 pub use budget::Cancel;
 #[cfg(test)]
 pub(crate) use compile::Linguist;
-pub use compile::{EachKind, about, conditions, depends_on_time, meant, of_each_kind, together};
+pub use compile::{
+    EachKind, about, conditions, depends_on_time, history_kind, meant, of_each_kind, together,
+};
 pub use cursor::{cursor_at, place_of, states_of};
 pub(crate) use execute::Searcher;
 pub use execute::page_of;
 pub use gather::{Ending, Gather, Gathered, Place, Step};
 pub use held::Held;
+pub use history::{FoundChange, FoundHunk, FoundLine};
 pub use key::RankKey;
 pub use output::{Output, Ranked};
 pub use parts::SearchedPart;
+pub use pin::is_cursor_of;
 pub use question::{Intent, intent};
 pub use response::{
     Alert, Chunk, Count, Counts, Decoded, EVERY_ACCOUNT, Explain, FACET_VALUES, FacetValue, Facets,

@@ -10,6 +10,7 @@ use std::cmp::Reverse;
 
 use super::candidates::SegmentCandidates;
 use super::compile::{Atom, Compiled};
+use super::history::NewestFirst;
 use super::workers::Workers;
 use crate::IndexError;
 use crate::bits::Bits;
@@ -64,6 +65,8 @@ pub(crate) struct Order {
     /// Unread segments, by ascending highest prior.
     waiting: Vec<UnreadSegment>,
     taken: usize,
+    /// Replaces all of the above in a search of the history.
+    by_time: Option<NewestFirst>,
 }
 
 impl Order {
@@ -96,6 +99,9 @@ impl Order {
         segments: &[SegmentCandidates],
         workers: &Workers,
     ) -> Result<Self, IndexError> {
+        if query.history.is_some() {
+            return Ok(Self { by_time: Some(NewestFirst::new(segments)), ..Self::default() });
+        }
         let of_segment = |(): &mut (), (segment, number)| {
             let documents = priors(query, segment)?;
             let highest = documents.last().map(|(prior, _)| *prior);
@@ -115,6 +121,11 @@ impl Order {
         segments: &[SegmentCandidates],
         workers: &Workers,
     ) -> Result<bool, IndexError> {
+        if let Some(by_time) = &mut self.by_time {
+            let has_more = by_time.list_more(segments);
+            self.len = by_time.listed.len();
+            return Ok(has_more);
+        }
         let most = FIRST_SEGMENTS.max(self.taken);
         let next = self.waiting.split_off(self.waiting.len().saturating_sub(most));
         if next.is_empty() {
@@ -161,12 +172,13 @@ impl Order {
     /// Returns the known candidates, without the first `start`.
     pub(crate) fn from(&self, start: usize) -> impl Iterator<Item = Candidate> + '_ {
         let mut before = start;
-        self.classes.iter().flat_map(move |class| {
+        let by_time = self.by_time.iter().flat_map(move |order| order.listed.iter().skip(start));
+        by_time.copied().chain(self.classes.iter().flat_map(move |class| {
             let skipped = before.min(class.count);
             before -= skipped;
             let documents = class.documents.iter_from(skipped);
             documents.map(|document| Candidate { segment: class.segment, document })
-        })
+        }))
     }
 }
 

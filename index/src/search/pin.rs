@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::compile::history_kind;
 use super::cursor::Cursor;
 use super::response::{SearchError, SearchRequest, SkipReason, Skipped};
 use crate::shard::{Shard, Snapshot};
@@ -30,13 +31,14 @@ pub(super) fn pin(
     };
     let shards: Vec<_> = open.iter().filter(|shard| is_asked(shard.number())).cloned().collect();
     match &request.cursor {
-        Some(text) => at_cursor(&shards, text, hash(request, count)),
+        Some(text) => at_cursor(&shards, text, request, count),
         None => Ok(at_current_states(shards, count, request)),
     }
 }
 
 fn at_current_states(shards: Vec<Arc<Shard>>, count: u32, request: &SearchRequest) -> Pinned {
-    let snapshots: Vec<_> = shards.iter().map(|shard| shard.snapshot()).collect();
+    let current = if is_of_history(request) { Shard::commit_view } else { Shard::snapshot };
+    let snapshots: Vec<_> = shards.iter().map(|shard| current(shard)).collect();
     let states = shards.iter().zip(&snapshots);
     let cursor = Cursor {
         request: hash(request, count),
@@ -62,14 +64,20 @@ pub(super) fn not_open(closed: &[u32]) -> Skipped {
 }
 
 /// Selects the shards and the states that a cursor contains.
-fn at_cursor(shards: &[Arc<Shard>], text: &str, request: u64) -> Result<Pinned, SearchError> {
+fn at_cursor(
+    shards: &[Arc<Shard>],
+    text: &str,
+    request: &SearchRequest,
+    count: u32,
+) -> Result<Pinned, SearchError> {
     let cursor = Cursor::decode(text).ok_or(SearchError::BadCursor)?;
-    if cursor.request != request {
+    if cursor.request != hash(request, count) {
         return Err(SearchError::BadCursor);
     }
+    let in_state = if is_of_history(request) { Shard::commit_view_in } else { Shard::snapshot_in };
     let found = cursor.shards.iter().map(|(number, state)| {
         let shard = shards.iter().find(|shard| shard.number() == *number)?;
-        Some((Arc::clone(shard), shard.snapshot_in(*state)?))
+        Some((Arc::clone(shard), in_state(shard, *state)?))
     });
     let found: Option<Vec<_>> = found.collect();
     let (shards, snapshots) = found.ok_or(SearchError::ExpiredCursor)?.into_iter().unzip();
@@ -78,5 +86,16 @@ fn at_cursor(shards: &[Arc<Shard>], text: &str, request: u64) -> Result<Pinned, 
 
 /// Returns a hash of the settings that the results depend on.
 fn hash(request: &SearchRequest, count: u32) -> u64 {
-    xxh3_64(format!("{}\0{}\0{count}", request.query, request.facets).as_bytes())
+    let history = if is_of_history(request) { "\0history" } else { "" };
+    xxh3_64(format!("{}\0{}\0{count}{history}", request.query, request.facets).as_bytes())
+}
+
+fn is_of_history(request: &SearchRequest) -> bool {
+    history_kind(&request.query).is_some()
+}
+
+/// Returns whether a search for this request in `count` shards made the cursor. A version that cannot search the
+/// history, and so searches the code for the same query, makes another one.
+pub fn is_cursor_of(cursor: &str, request: &SearchRequest, count: u32) -> bool {
+    Cursor::decode(cursor).is_some_and(|cursor| cursor.request == hash(request, count))
 }

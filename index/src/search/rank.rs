@@ -41,6 +41,9 @@ fn kind_factor(kind: SymbolKind) -> f32 {
 impl Verifier<'_> {
     /// Scores the document that was verified last, whose matches are still in `found`.
     pub(crate) fn score(&mut self, verified: &Verified) -> Result<f32, Interrupted> {
+        if self.query.history.is_some() {
+            return self.score_of_commit(verified);
+        }
         if self.query.about != About::Code {
             return Ok(self.score_of_ticket(verified));
         }

@@ -19,6 +19,7 @@ use super::verify::{Interrupted, Verified, Verifier};
 use super::workers::Workers;
 use crate::IndexError;
 use crate::document::{RepositoryId, RepositoryInfo};
+use crate::query::HistoryKind;
 use crate::query::tree::{ResultType, Select};
 use crate::shard::Snapshot;
 use crate::symbols::SymbolKind;
@@ -159,7 +160,8 @@ impl<'a> Running<'a> {
             None
         };
         let verified = again.as_ref().unwrap_or(verified);
-        if self.request.chunks || self.mode.symbols {
+        let has_chunks = self.query.history != Some(HistoryKind::Diff);
+        if self.request.chunks && has_chunks || self.mode.symbols {
             let options = ChunkOptions {
                 context_lines: self.request.context_lines,
                 line_bytes: self.request.limits.line_bytes,
@@ -173,6 +175,9 @@ impl<'a> Running<'a> {
         }
         if self.mode.symbols {
             return Ok(self.symbol_results(&result));
+        }
+        if self.query.history.is_some() {
+            self.describe_change(verifier, verified, &mut result)?;
         }
         Ok(vec![result])
     }

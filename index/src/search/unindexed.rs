@@ -4,10 +4,8 @@ use std::sync::Arc;
 
 use super::compile::{Compiled, CompiledFilter, Expr};
 use super::repositories::info_passes;
-use super::response::{
-    Alert, NotInIndex, SKIPPED_ITEMS, SearchRequest, SkipReason, Skipped, UnindexedRepository,
-};
-use crate::document::RepositoryId;
+use super::response::{Alert, NotInIndex, SKIPPED_ITEMS, SearchRequest, SkipReason, Skipped};
+use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo};
 use crate::query::tree::Filter;
 use crate::shard::Snapshot;
 
@@ -38,7 +36,7 @@ pub(super) fn missed(
         let missed = of_kind.filter(|(id, one)| {
             request.visible.contains(id)
                 && is_asked(**id)
-                && may_match(query, &query.expr, one) != Some(false)
+                && may_match(query, &query.expr, (&one.info, &one.texts)) != Some(false)
                 && !is_damaged(id)
         });
         missed.take(most).map(|(_, one)| one.info.name.clone()).collect()
@@ -74,7 +72,12 @@ pub(super) fn archived_alert(names: &[String]) -> Option<Alert> {
 }
 
 /// Returns whether all files of a repository match, or none do; `None` if that depends on the files.
-fn may_match(query: &Compiled, expr: &Expr, one: &UnindexedRepository) -> Option<bool> {
+pub(super) fn may_match(
+    query: &Compiled,
+    expr: &Expr,
+    one: (&RepositoryInfo, &ForgeTexts),
+) -> Option<bool> {
+    let (info, texts) = one;
     let all = |children: &[Expr], decisive: bool| {
         let mut result = Some(!decisive);
         for child in children {
@@ -94,12 +97,12 @@ fn may_match(query: &Compiled, expr: &Expr, one: &UnindexedRepository) -> Option
         Expr::Not(child) => may_match(query, child, one).map(|matches| !matches),
         Expr::Atom(_) => None,
         Expr::Filter(number) => match &query.filters[*number] {
-            CompiledFilter::Repository(name) => Some(name.is_match(&one.info.name)),
+            CompiledFilter::Repository(name) => Some(name.is_match(&info.name)),
             // Known only after the repository was fetched.
             CompiledFilter::Revision(..)
             | CompiledFilter::Ticket(_)
             | CompiledFilter::Other(Filter::License(_)) => None,
-            CompiledFilter::Other(filter) => info_passes(filter, &one.info, &one.texts),
+            CompiledFilter::Other(filter) => info_passes(filter, info, texts),
         },
     }
 }

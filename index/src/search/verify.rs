@@ -10,6 +10,7 @@ use super::matches::Matches;
 use super::pace::{Pace, Stopped};
 use super::unit_cache::{Key, UnitCache};
 use crate::IndexError;
+use crate::query::HistoryKind;
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::{Blob, Piece};
 
@@ -220,6 +221,9 @@ impl<'a> Verifier<'a> {
         let blob = candidates.view.documents.get(document).blob;
         let mut found = match &atom.symbol {
             Some(scope) => self.symbols(number, scope, segment, document)?,
+            None if atom.in_content && self.query.history == Some(HistoryKind::Diff) => {
+                self.changed_lines(number, segment, document)?
+            }
             None if atom.in_content => self.content(number, segment, blob)?,
             None => AtomMatches::default(),
         };
@@ -228,7 +232,7 @@ impl<'a> Verifier<'a> {
         Ok(())
     }
 
-    fn content(
+    pub(super) fn content(
         &mut self,
         number: usize,
         segment: u32,
@@ -446,7 +450,7 @@ impl<'a> Verifier<'a> {
 
     fn path_ranges(&self, segment: u32, document: u32) -> Result<Vec<(u32, u32)>, Stopped> {
         let candidates = &self.segments[segment as usize];
-        let path = candidates.view.path(document);
+        let path = self.query.path_of(&candidates.view, document).unwrap_or_default();
         let mut ranges = Vec::new();
         for (number, atom) in self.query.atoms.iter().enumerate() {
             if atom.positive && atom.in_path && candidates.paths[number].contains(document) {
@@ -481,19 +485,19 @@ impl AtomMatches {
 }
 
 /// Search for an atom in one text: a piece or a whole content.
-struct Scan<'a> {
-    atom: &'a Atom,
-    number: usize,
+pub(super) struct Scan<'a> {
+    pub(super) atom: &'a Atom,
+    pub(super) number: usize,
     /// Offset of the text in the content.
-    offset: u32,
+    pub(super) offset: u32,
     /// Number of lines before the text.
-    line: u32,
+    pub(super) line: u32,
     /// Whether the content ends with the text.
-    last: bool,
+    pub(super) last: bool,
 }
 
 impl Scan<'_> {
-    fn run(
+    pub(super) fn run(
         &self,
         text: &[u8],
         found: &mut AtomMatches,

@@ -4,6 +4,7 @@ mod binary_names;
 pub(crate) mod block;
 pub(crate) mod build;
 mod classify;
+pub(crate) mod commits;
 pub(crate) mod compression;
 pub(crate) mod file;
 pub(crate) mod grams;
@@ -26,6 +27,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 pub(crate) use self::binary_names::has_binary_name;
 use self::build::KnownEncoding;
+use self::commits::Commits;
 use self::compression::decompress;
 use self::file::SectionFile;
 use self::postings::ListReader;
@@ -68,6 +70,7 @@ pub(crate) struct Segment {
     unit_documents: OnceLock<UnitDocuments>,
     unit_owners: OnceLock<UnitOwners>,
     tickets: OnceLock<Tickets>,
+    commits: OnceLock<Commits>,
     /// Blobs with documents of several repositories.
     shared: OnceLock<Vec<u32>>,
     /// Documents that this version would read differently.
@@ -98,6 +101,7 @@ impl Segment {
             unit_documents: OnceLock::new(),
             unit_owners: OnceLock::new(),
             tickets: OnceLock::new(),
+            commits: OnceLock::new(),
             shared: OnceLock::new(),
             outdated: OnceLock::new(),
             wide: Default::default(),
@@ -297,6 +301,11 @@ pub(crate) struct View<'a> {
 }
 
 impl<'a> View<'a> {
+    /// Returns the table of commits, for a segment of the history.
+    pub(crate) fn commits(&self) -> &'a Commits {
+        self.segment.commits.get_or_init(|| Commits::new(self))
+    }
+
     /// Whether there are sieves. Segments of earlier versions and small segments have none.
     pub(crate) fn has_sieves(&self) -> bool {
         self.sieves.iter().any(|sieves| sieves.len() > 0)

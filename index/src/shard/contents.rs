@@ -62,6 +62,11 @@ impl Shard {
         snapshot.manifest.repositories.values().map(|state| state.info.clone()).collect()
     }
 
+    /// The facts about an indexed repository.
+    pub fn repository(&self, id: RepositoryId) -> Option<RepositoryInfo> {
+        self.snapshot().manifest.repositories.get(&id).map(|state| state.info.clone())
+    }
+
     /// The indexed revisions of a repository with their commits. `None` if the repository is not indexed, or was
     /// damaged and needs complete listings.
     pub fn revisions(&self, id: RepositoryId) -> Option<BTreeMap<RevisionName, String>> {

@@ -38,7 +38,7 @@ impl Shard {
     pub(crate) fn report(&self, error: &IndexError) {
         let IndexError::Damaged { path, detail } = error else { return };
         if path.parent() != Some(&self.folder) {
-            return;
+            return self.commits.iter().for_each(|commits| commits.shard.report(error));
         }
         // If the shard is closed, the next process that uses the folder finds the damage.
         let Ok(_writing) = self.writing() else { return };

@@ -52,7 +52,8 @@ impl Shard {
         let cancelled = &|| self.gate.is_closed() || cancelled();
         let snapshot = self.snapshot();
         let smallest = |is_due: fn(&&Loaded) -> bool| {
-            snapshot.segments.iter().filter(is_due).min_by_key(|loaded| loaded.entry.bytes)
+            let segments = snapshot.segments.iter().filter(|_| self.is_of_code());
+            segments.filter(is_due).min_by_key(|loaded| loaded.entry.bytes)
         };
         let read = |loaded| self.read_symbols(loaded, cancelled).map(|()| Maintenance::Symbols);
         let result = if let Some(inputs) = self.many_small(&snapshot) {
@@ -188,7 +189,10 @@ impl Shard {
 
     /// Segments with less content than this are merged, as two of them fit into one.
     fn merge_limit(&self) -> u64 {
-        u64::from(self.options.max_segment_units) * UNIT_BYTES as u64 / 2
+        match self.is_of_code() {
+            true => u64::from(self.options.max_segment_units) * UNIT_BYTES as u64 / 2,
+            false => super::commits::MERGE_LIMIT,
+        }
     }
 
     /// Returns larger segments to merge: as many of one size class as the merge factor, or one with mostly deleted

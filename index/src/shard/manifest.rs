@@ -8,6 +8,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::commits::Coverage;
 use super::history::HistoryEntry;
 use crate::IndexError;
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
@@ -64,6 +65,9 @@ pub(crate) struct RepositoryState {
     pub(crate) own_contents: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) history: Option<HistoryEntry>,
+    /// Only in the index of commits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) coverage: Option<Coverage>,
 }
 
 impl RepositoryState {

@@ -65,7 +65,7 @@ impl Shard {
         symbols: &mut Vec<u64>,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<(), IndexError> {
-        for built in built {
+        for built in built.iter().filter(|_| self.is_of_code()) {
             let segment = Segment::open(&built.path)?;
             symbols.push(self.write_symbols(&segment, &merge.symbols, cancelled)?);
         }
@@ -112,9 +112,11 @@ impl Shard {
         let mut manifest = current.manifest.clone();
         manifest.segments.retain(|entry| !inputs.iter().any(|input| input.entry.id == entry.id));
         let written =
-            built.iter().zip(&lives).zip(symbols).try_for_each(|((built, live), symbols)| {
+            built.iter().zip(&lives).zip(0usize..).try_for_each(|((built, live), place)| {
                 let entry = self.entry_of(built, live)?;
-                manifest.segments.push(SegmentEntry { symbols: Some(*symbols), ..entry });
+                manifest
+                    .segments
+                    .push(SegmentEntry { symbols: symbols.get(place).copied(), ..entry });
                 Ok(())
             });
         self.commit_or_discard(manifest, written)?;

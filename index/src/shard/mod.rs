@@ -5,6 +5,8 @@
 //! last commit, and no file stays behind.
 
 mod apply;
+mod commit_views;
+mod commits;
 mod contents;
 mod count;
 mod damage;
@@ -31,6 +33,9 @@ use roaring::RoaringBitmap;
 use uuid::Uuid;
 
 use self::apply::Changes;
+pub(crate) use self::commit_views::Gap;
+use self::commits::CommitIndex;
+pub use self::commits::{CommitNode, CommitUpdate, Coverage, HistoryCut, StoredCommits};
 pub use self::contents::{OmittedContent, OmittedFile, ShardStats};
 pub use self::damage::Damage;
 pub use self::export::{Exported, ExportedFile};
@@ -90,6 +95,8 @@ pub struct Shard {
     /// Passed by everything that writes in the folder.
     gate: Gate,
     damage: Mutex<Vec<Damage>>,
+    /// `None` for the shard that is the index of another's commits.
+    commits: Option<Box<CommitIndex>>,
 }
 
 fn now_ms() -> u64 {
@@ -106,6 +113,16 @@ impl Shard {
     /// When the folder cannot be read or written.
     pub fn open(folder: &Path, number: u32, options: ShardOptions) -> Result<Self, IndexError> {
         fs::create_dir_all(folder).map_err(IndexError::io("cannot create", folder))?;
+        let commits = CommitIndex::open(folder, number, &options)?;
+        Self::open_folder(folder, number, options, Some(Box::new(commits)))
+    }
+
+    fn open_folder(
+        folder: &Path,
+        number: u32,
+        options: ShardOptions,
+        commits: Option<Box<CommitIndex>>,
+    ) -> Result<Self, IndexError> {
         let (manifest, lost) = match Manifest::read(folder) {
             Ok(manifest) => (manifest, None),
             Err(error @ IndexError::Damaged { .. }) => {
@@ -114,7 +131,9 @@ impl Shard {
             }
             Err(error) => return Err(error),
         };
-        remove_unnamed(folder, &manifest)?;
+        if folder.exists() {
+            remove_unnamed(folder, &manifest)?;
+        }
         let next_id = manifest.next_id;
         let (snapshot, broken) = Snapshot::open(folder, manifest, None)?;
         let shard = Self {
@@ -129,6 +148,7 @@ impl Shard {
             busy: Mutex::default(),
             gate: Gate::default(),
             damage: Mutex::new(lost.into_iter().collect()),
+            commits,
         };
         if !broken.is_empty() {
             shard.set_aside(&broken)?;
@@ -150,6 +170,7 @@ impl Shard {
     /// [`IndexError::Closed`].
     pub(crate) fn close(&self) {
         self.gate.close();
+        self.commit_shard().gate.close();
     }
 
     /// Must be held while writing in the folder.
@@ -445,6 +466,7 @@ impl Shard {
     pub fn remove_repository(&self, id: RepositoryId) -> Result<(), IndexError> {
         let _writing = self.writing()?;
         let _turn = self.turn(id)?;
+        self.remove_commits(id)?;
         let _commit = self.commit.lock();
         let snapshot = self.snapshot();
         let mut manifest = snapshot.manifest.clone();
@@ -546,6 +568,7 @@ fn update_revisions(
             damaged: false,
             own_contents: true,
             history: None,
+            coverage: None,
         });
     state.info = update.repository.clone();
     state.texts = texts.unwrap_or(&state.texts).clone();

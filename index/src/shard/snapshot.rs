@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::commit_views::Gap;
 use super::history::{self, Changed, Histories, History};
 use super::live::Live;
 use super::manifest::{Manifest, SegmentEntry};
@@ -39,6 +40,8 @@ pub struct Snapshot {
     /// Repositories that are parts of larger ones. Every search looks at these few.
     pub(crate) parts: Vec<RepositoryId>,
     pub(crate) histories: Histories,
+    /// For a search of the history, the repositories of which it is incomplete.
+    pub(crate) gaps: Vec<(RepositoryId, Gap)>,
 }
 
 pub(crate) struct Broken {
@@ -88,7 +91,7 @@ impl Snapshot {
             .collect();
         let is_part = |(_, info): &(&RepositoryId, &Arc<RepositoryInfo>)| info.part.is_some();
         let parts = infos.iter().filter(is_part).map(|(id, _)| *id).collect();
-        Ok((Self { manifest, segments, infos, parts, histories }, broken))
+        Ok((Self { manifest, segments, infos, parts, histories, gaps: Vec::new() }, broken))
     }
 
     /// Number of the commit.

@@ -1,0 +1,168 @@
+//! Queries of the history: `type:diff` and `type:commit`, and their qualifiers.
+
+use super::about::About;
+use super::error::{ErrorCode, QueryError};
+use super::interpret::Interpreter;
+use super::lex::{Form, Name, Term, Token};
+use super::options::ParseOptions;
+use super::parse::{find_pattern_type, read};
+use super::qualifiers::Qualifier;
+use super::tree::{Case, Node, Scope};
+
+/// Kind of results of a query of the history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum HistoryKind {
+    /// The lines that one commit changed in one file.
+    Diff,
+    /// Commits.
+    Commit,
+}
+
+impl HistoryKind {
+    /// Returns the value of `type:` for this kind.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Diff => "diff",
+            Self::Commit => "commit",
+        }
+    }
+
+    pub(super) fn of_term(term: &Term) -> Option<Self> {
+        let value = term.value.text.to_ascii_lowercase();
+        let value = value.strip_suffix('s').unwrap_or(&value);
+        let is_type = term.name == Name::Known(Qualifier::Type) && term.value.form == Form::Bare;
+        [Self::Diff, Self::Commit].into_iter().find(|kind| is_type && kind.as_str() == value)
+    }
+
+    pub(super) fn of(tokens: &[Token]) -> Option<Self> {
+        tokens.iter().find_map(|token| match token {
+            Token::Term(term) => Self::of_term(term),
+            _ => None,
+        })
+    }
+}
+
+/// Returns the kind of results if the query searches the history. [`about`](super::about) is [`About::Code`] then, as
+/// the same repositories are searched.
+pub fn history_kind(input: &str, options: &ParseOptions<'_>) -> Option<HistoryKind> {
+    if !may_be_of_history(input) {
+        return None;
+    }
+    let (tokens, _) = read(input, find_pattern_type(input).ok()?, options).ok()?;
+    HistoryKind::of(&tokens)
+}
+
+/// Decides by the text alone, for the lexer: in other queries, words such as `added:` are no qualifiers.
+pub(super) fn may_be_of_history(input: &str) -> bool {
+    let lower = input.to_ascii_lowercase();
+    lower.contains("type:diff") || lower.contains("type:commit")
+}
+
+/// A part of a commit that a pattern searches. In the tree, it is the container of a [`Scope::Symbol`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Field {
+    Added,
+    Removed,
+    Message,
+    Author,
+    Committer,
+}
+
+impl Field {
+    const ALL: [Self; 5] =
+        [Self::Added, Self::Removed, Self::Message, Self::Author, Self::Committer];
+    /// Begins the container of a field. `sym:` cannot produce it, as its containers have no spaces.
+    const PREFIX: &str = "field ";
+
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Added => "added",
+            Self::Removed => "removed",
+            Self::Message => "message",
+            Self::Author => "author",
+            Self::Committer => "committer",
+        }
+    }
+
+    pub(super) fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|field| field.as_str().eq_ignore_ascii_case(name))
+    }
+
+    fn scope(self) -> Scope {
+        Scope::Symbol { container: Some(format!("{}{}", Self::PREFIX, self.as_str())) }
+    }
+
+    pub(crate) fn of(scope: &Scope) -> Option<Self> {
+        let Scope::Symbol { container: Some(container) } = scope else { return None };
+        Self::named(container.strip_prefix(Self::PREFIX)?)
+    }
+
+    pub(crate) fn is_person(self) -> bool {
+        matches!(self, Self::Author | Self::Committer)
+    }
+
+    /// Returns the kind of results that the field suggests.
+    pub(super) fn kind(self) -> HistoryKind {
+        match self {
+            Self::Added | Self::Removed => HistoryKind::Diff,
+            Self::Message | Self::Author | Self::Committer => HistoryKind::Commit,
+        }
+    }
+}
+
+impl Interpreter<'_> {
+    pub(super) fn field(
+        &mut self,
+        field: Field,
+        term: &Term,
+        case: Case,
+    ) -> Result<Node, QueryError> {
+        let is_regex = self.regexp && term.value.form == Form::Bare;
+        match (self.history, field) {
+            (Some(HistoryKind::Commit), Field::Message) => {
+                self.pattern(term, is_regex, Scope::Content, case)
+            }
+            // People are found in any case, as in searches of code.
+            (_, Field::Author | Field::Committer) => {
+                self.pattern(term, is_regex, field.scope(), Case::Insensitive)
+            }
+            _ => self.pattern(term, is_regex, field.scope(), case),
+        }
+    }
+
+    /// Returns an error for the first qualifier that does not apply to the history.
+    pub(super) fn check_history(&self, tokens: &[Token]) -> Result<(), QueryError> {
+        let Some(kind) = self.history else { return Ok(()) };
+        for token in tokens {
+            let Token::Term(term @ Term { name: Name::Known(qualifier), value, position }) = token
+            else {
+                continue;
+            };
+            let applies = match qualifier {
+                Qualifier::Type => HistoryKind::of_term(term) == Some(kind),
+                Qualifier::Select => value.text.eq_ignore_ascii_case("repo"),
+                Qualifier::Is => About::of_value(&value.text).is_none(),
+                Qualifier::Symbol => false,
+                Qualifier::Field(field) => {
+                    kind == HistoryKind::Diff || field.kind() == HistoryKind::Commit
+                }
+                _ => true,
+            };
+            if !applies || self.kind_qualifiers.of_tickets.contains(position) {
+                let advice = match qualifier {
+                    Qualifier::Field(_) => "search with `type:diff`",
+                    _ => "leave it out",
+                };
+                let written = &self.input[position.clone()];
+                let message =
+                    format!("`{written}` does not apply to `type:{}`; {advice}", kind.as_str());
+                return Err(QueryError::new(
+                    ErrorCode::NotSupportedHere,
+                    position.clone(),
+                    message,
+                ));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,81 @@
+//! Says which parts of the history a search could not cover.
+
+use crate::commit::file_path;
+use crate::query::dates::day;
+use crate::query::tree::Filter;
+use crate::search::candidates::SegmentCandidates;
+use crate::search::compile::{Compiled, CompiledFilter, Expr};
+use crate::search::response::{SKIPPED_ITEMS, SkipReason, Skipped};
+use crate::search::running::Running;
+use crate::search::unindexed::may_match;
+use crate::shard::{Gap, HistoryCut};
+
+const READING: &str =
+    "the history of these repositories is still being read; ask again in a moment";
+const LIMITED: &str =
+    "these repositories have more commits than are indexed (`history.max_commits`); add `after:`";
+const MISSING: &str = "the server lacks older commits of these repositories, as in a shallow clone";
+const OMITTED: &str = "some changes that may match are not indexed, as they are too large or cannot be \
+    read; `-is:generated`, `-is:vendored` or `path:` may exclude them";
+
+pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
+    let Running { query, request, snapshots, segments, .. } = running;
+    let mut lists = [READING, LIMITED, MISSING].map(|message| Skipped {
+        reason: SkipReason::IndexStale,
+        message: message.to_owned(),
+        items: Vec::new(),
+    });
+    let earliest = earliest(query, &query.expr);
+    for snapshot in snapshots {
+        for (id, gap) in snapshot.gaps.iter().filter(|(id, _)| request.visible.contains(id)) {
+            let Some(state) = snapshot.manifest.repositories.get(id) else { continue };
+            let (list, until) = match *gap {
+                Gap::Behind => (0, None),
+                Gap::Unread(until) => (0, Some(until)),
+                Gap::Cut(HistoryCut::Limit(until)) => (1, Some(until)),
+                Gap::Cut(HistoryCut::Missing(until)) => (2, Some(until)),
+            };
+            let items = &mut lists[list].items;
+            if items.len() < SKIPPED_ITEMS
+                && until.is_none_or(|until| until >= earliest)
+                && may_match(query, &query.expr, (&state.info, &state.texts)) != Some(false)
+            {
+                let reach = until.map(|until| format!(" (searched back to {})", day(until)));
+                items.push(format!("{}{}", state.info.name, reach.unwrap_or_default()));
+            }
+        }
+    }
+    let omitted = segments.iter().flat_map(|segment| {
+        segment.unsearched.iter().filter_map(|document| change(segment, *document))
+    });
+    let omitted = Skipped {
+        reason: SkipReason::FileNotIndexed,
+        message: OMITTED.to_owned(),
+        items: omitted.take(SKIPPED_ITEMS).collect(),
+    };
+    lists.into_iter().chain([omitted]).filter(|skipped| !skipped.items.is_empty()).collect()
+}
+
+/// Returns a time before which no commit satisfies the expression.
+fn earliest(query: &Compiled, expr: &Expr) -> i64 {
+    let from = match expr {
+        Expr::And(children) => children.iter().map(|child| earliest(query, child)).max(),
+        Expr::Or(children) => children.iter().map(|child| earliest(query, child)).min(),
+        Expr::Filter(number) => match &query.filters[*number] {
+            CompiledFilter::Other(Filter::Updated(range)) => range.from,
+            _ => None,
+        },
+        Expr::All | Expr::Nothing | Expr::Not(_) | Expr::Atom(_) => None,
+    };
+    from.unwrap_or(i64::MIN)
+}
+
+/// Names a changed file by its repository, commit and path.
+fn change(segment: &SegmentCandidates, document: u32) -> Option<String> {
+    let view = &segment.view;
+    let message = view.documents.get(segment.commit_of(document).ok()?.documents.start);
+    let id = segment.loaded.segment.meta.repositories[message.repository as usize];
+    let (info, commit) = (segment.snapshot.infos.get(&id)?, view.content_id(message.blob).ok()?);
+    let path = String::from_utf8_lossy(file_path(view.path(document))?);
+    Some(format!("{}@{:.12}:{path}", info.name, commit.to_string()))
+}

@@ -1,0 +1,106 @@
+//! Matches patterns with the people, paths, messages and changed lines of commits.
+
+use crate::bits::Bits;
+use crate::commit::{LATEST, StoredDiff};
+use crate::query::{Field, HistoryKind};
+use crate::search::candidates::SegmentCandidates;
+use crate::search::compile::{Atom, Compiled};
+use crate::search::pace::Pace;
+use crate::search::verify::{AtomMatches, Interrupted, Scan, Verified, Verifier};
+use crate::segment::View;
+use crate::segment::commits::{Commit, Commits};
+use crate::{IndexError, commit};
+
+impl Compiled {
+    /// Returns the path of a document as queries see it; `None` for a commit's message.
+    pub(crate) fn path_of<'a>(&self, view: &View<'a>, document: u32) -> Option<&'a [u8]> {
+        let path = view.path(document);
+        if self.history.is_some() { commit::file_path(path) } else { Some(path) }
+    }
+
+    /// Takes a set of files. If the results are commits, returns the commits that changed one of them.
+    pub(crate) fn of_files(&self, view: &View, mut files: Bits) -> Bits {
+        if self.history != Some(HistoryKind::Commit) {
+            return files;
+        }
+        let commits = view.commits();
+        files.and(&commits.files);
+        commits.widened(&files)
+    }
+}
+
+impl Commits {
+    /// Returns the documents that can be results.
+    pub(crate) fn of_kind(&self, kind: HistoryKind) -> &Bits {
+        match kind {
+            HistoryKind::Diff => &self.files,
+            HistoryKind::Commit => &self.messages,
+        }
+    }
+
+    /// Returns the documents whose author or committer an atom matches. The set is exact unless a limit is reached.
+    pub(crate) fn by_person(&self, atom: &Atom, pace: &Pace) -> Bits {
+        let is_match =
+            |person: &str| matches!(atom.finds.is_match(person.as_bytes(), pace), Ok(true));
+        let matched: Vec<bool> = self.people.iter().map(|person| is_match(person)).collect();
+        let is_author = atom.field == Some(Field::Author);
+        self.documents(|one| matched[if is_author { one.author } else { one.committer } as usize])
+    }
+}
+
+impl<'a> SegmentCandidates<'a> {
+    pub(crate) fn commit_of(&self, document: u32) -> Result<&'a Commit, IndexError> {
+        let commit = self.view.commits().of(document);
+        commit.ok_or_else(|| self.loaded.segment.file().damaged("a document has no commit"))
+    }
+
+    pub(super) fn diff_in<'t>(&self, content: &'t [u8]) -> Result<StoredDiff<'t>, IndexError> {
+        let diff = StoredDiff::read(content);
+        diff.ok_or_else(|| self.loaded.segment.file().damaged("a diff has no list of hunks"))
+    }
+}
+
+impl Verifier<'_> {
+    /// Searches for an atom in the changed lines of a file, or in the message of their commit.
+    pub(crate) fn changed_lines(
+        &mut self,
+        number: usize,
+        segment: u32,
+        document: u32,
+    ) -> Result<AtomMatches, Interrupted> {
+        let (atom, candidates) = (&self.query.atoms[number], &self.segments[segment as usize]);
+        let blob_of = |document| candidates.view.documents.get(document).blob;
+        let mut found = AtomMatches::default();
+        if atom.field == Some(Field::Message) {
+            let message = blob_of(candidates.commit_of(document)?.documents.start);
+            found.matched = self.content(number, segment, message)?.count > 0;
+            return Ok(found);
+        }
+        let pieces = candidates.blob_of(document).piece_range();
+        let mut units = pieces.map(|piece| candidates.view.pieces.get(piece).unit);
+        if !units.any(|unit| candidates.may_hold(number, unit)) {
+            return Ok(found);
+        }
+        self.load_whole(segment, blob_of(document))?;
+        for hunk in candidates.diff_in(&self.whole)?.hunks {
+            for (run, side) in hunk.into_iter().zip([Field::Removed, Field::Added]) {
+                if !run.bytes.is_empty() && atom.field.is_none_or(|field| field == side) {
+                    let offset = run.bytes.start as u32;
+                    let scan = Scan { atom, number, offset, line: run.line, last: false };
+                    // With all matches kept, merging never searches the content again, which has more than these lines.
+                    scan.run(&self.whole[run.bytes], &mut found, usize::MAX, &self.pace)?;
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns a score that grows with each second of the commit's time.
+    pub(crate) fn score_of_commit(&self, verified: &Verified) -> Result<f32, Interrupted> {
+        let commit = self.segments[verified.segment as usize].commit_of(verified.document)?;
+        // As a number, the time would be rounded to minutes. The bits of finite numbers have the same order as they.
+        let from_middle = i64::from(commit.seconds) - i64::from(LATEST / 2);
+        let size = f32::from_bits(from_middle.unsigned_abs() as u32);
+        Ok(if from_middle < 0 { -size } else { size })
+    }
+}

@@ -1,0 +1,161 @@
+//! The snapshots that searches of the history see: the segments of the commits, with the repositories of the code.
+//!
+//! The history follows the code with a delay. Meanwhile, the commits of a revision are withheld unless the revision is
+//! known to reach them still. So what a force push or the deletion of a branch removes is gone with the code.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Instant;
+
+use parking_lot::Mutex;
+use roaring::RoaringBitmap;
+
+use super::commits::HistoryCut;
+use super::manifest::{Manifest, RepositoryState};
+use super::{PAST_AGE, PAST_SNAPSHOTS, Shard, Snapshot};
+use crate::document::{RepositoryId, RepositoryInfo, RevisionName};
+
+/// Number of successive commits of a revision that are remembered.
+const TIPS: usize = 16;
+
+/// Why a repository's history is incomplete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Gap {
+    /// The history is not read, or is of other commits than the code.
+    Behind,
+    /// Commits up to this time are still to be read.
+    Unread(i64),
+    Cut(HistoryCut),
+}
+
+#[derive(Default)]
+pub(super) struct CommitViews {
+    /// Views with the time at which each was last the current one, oldest first.
+    recent: Mutex<VecDeque<(Instant, Arc<Snapshot>)>>,
+    /// Successive commits of revisions, of which each reaches the one before.
+    tips: Mutex<HashMap<RepositoryId, BTreeMap<RevisionName, Vec<String>>>>,
+}
+
+impl CommitViews {
+    pub(super) fn expire(&self) {
+        self.recent.lock().retain(|(used, _)| used.elapsed() < PAST_AGE);
+    }
+
+    pub(super) fn forget_tips(&self, id: RepositoryId) {
+        self.tips.lock().remove(&id);
+    }
+
+    fn reaches(&self, (id, name): (RepositoryId, &str), tip: &str, commit: &str) -> bool {
+        let tips = self.tips.lock();
+        let tips = tips.get(&id).and_then(|revisions| revisions.get(name));
+        let mut from_commit = tips.into_iter().flatten().skip_while(|one| *one != commit);
+        from_commit.any(|one| one == tip)
+    }
+
+    fn view(&self, code: &Snapshot, commits: &Snapshot) -> Snapshot {
+        let mut segments = commits.segments.clone();
+        for (id, stored) in &commits.manifest.repositories {
+            let Some(state) = code.manifest.repositories.get(id) else { continue };
+            for (name, read) in &stored.revisions {
+                let tip = state.revisions.get(name).map(|revision| &revision.commit);
+                let reaches = |tip: &String| self.reaches((*id, name), tip, &read.commit);
+                if tip.is_some_and(|tip| *tip == read.commit || reaches(tip)) {
+                    continue;
+                }
+                for loaded in segments.iter_mut().filter(|loaded| loaded.live.of(*id).is_some()) {
+                    Arc::make_mut(&mut loaded.live).set(*id, name, RoaringBitmap::new());
+                }
+            }
+        }
+        for (loaded, stored) in segments.iter_mut().zip(&commits.segments) {
+            if !Arc::ptr_eq(&loaded.live, &stored.live) {
+                loaded.alive = Arc::new(loaded.live.union(loaded.entry.documents));
+            }
+        }
+        let gap = |(id, state)| Some((*id, gap(state, commits.manifest.repositories.get(id))?));
+        Snapshot {
+            manifest: Manifest { stamp: stamp(code, commits), ..code.manifest.clone() },
+            segments,
+            infos: code.infos.clone(),
+            parts: code.parts.clone(),
+            histories: BTreeMap::new(),
+            gaps: code.manifest.repositories.iter().filter_map(gap).collect(),
+        }
+    }
+}
+
+fn stamp(code: &Snapshot, commits: &Snapshot) -> u64 {
+    code.state() ^ commits.state().rotate_left(1)
+}
+
+fn gap(code: &RepositoryState, stored: Option<&RepositoryState>) -> Option<Gap> {
+    // The first part of a repository has the history of all.
+    if code.revisions.is_empty() || code.info.whole() != code.info.id {
+        return None;
+    }
+    let is_current = |stored: &&RepositoryState| {
+        let [read, tips] = [*stored, code]
+            .map(|state| state.revisions.iter().map(|(name, revision)| (name, &revision.commit)));
+        !stored.damaged && read.eq(tips)
+    };
+    match stored.filter(is_current).and_then(|stored| stored.coverage) {
+        Some(coverage) => coverage.unread.map(Gap::Unread).or(coverage.cut.map(Gap::Cut)),
+        None => Some(Gap::Behind),
+    }
+}
+
+impl Shard {
+    /// Records that a revision is about to move from one commit to another that reaches it. Its history then stays
+    /// searchable until the new commits are read.
+    pub fn note_fast_forward(&self, id: RepositoryId, revision: &str, from: &str, to: &str) {
+        let Some(commits) = &self.commits else { return };
+        let code = self.snapshot();
+        let Some(state) = code.manifest.repositories.get(&id) else { return };
+        let mut tips = commits.views.tips.lock();
+        let revisions = tips.entry(id).or_default();
+        revisions.retain(|name, _| state.revisions.contains_key(name));
+        let tips = revisions.entry(revision.to_owned()).or_default();
+        if tips.last().is_none_or(|last| last != from) {
+            *tips = vec![from.to_owned()];
+        }
+        tips.push(to.to_owned());
+        tips.drain(..tips.len().saturating_sub(TIPS));
+    }
+
+    /// The repositories whose history is behind their code, or has commits that are still to be read.
+    pub fn commits_pending(&self) -> Vec<Arc<RepositoryInfo>> {
+        let (code, commits) = (self.snapshot(), self.commit_shard().snapshot());
+        let is_pending = |(id, state): &(&RepositoryId, &RepositoryState)| {
+            let gap = gap(state, commits.manifest.repositories.get(id));
+            matches!(gap, Some(Gap::Behind | Gap::Unread(_)))
+        };
+        let pending = code.manifest.repositories.iter().filter(is_pending);
+        pending.filter_map(|(id, _)| code.infos.get(id).cloned()).collect()
+    }
+
+    /// The current state for a search of the history.
+    pub(crate) fn commit_view(&self) -> Arc<Snapshot> {
+        let Some(index) = &self.commits else { return self.snapshot() };
+        let mut recent = index.views.recent.lock();
+        let (code, commits) = (self.snapshot(), index.shard.snapshot());
+        let stamp = stamp(&code, &commits);
+        let view = match recent.pop_back_if(|(_, view)| view.manifest.stamp == stamp) {
+            Some((_, view)) => view,
+            None => Arc::new(index.views.view(&code, &commits)),
+        };
+        recent.push_back((Instant::now(), Arc::clone(&view)));
+        if recent.len() > PAST_SNAPSHOTS {
+            recent.pop_front();
+        }
+        view
+    }
+
+    /// Like [`Shard::snapshot_in`], for a search of the history.
+    pub(crate) fn commit_view_in(&self, state: u64) -> Option<Arc<Snapshot>> {
+        self.commit_view();
+        let views = &self.commits.as_ref()?.views;
+        views.expire();
+        let recent = views.recent.lock();
+        recent.iter().map(|(_, view)| view).find(|view| view.state() == state).cloned()
+    }
+}

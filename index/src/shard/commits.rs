@@ -1,0 +1,393 @@
+//! The index of a shard's commits: a second shard, in a folder of the first.
+//!
+//! Its live sets have the commits that each revision reaches. It is not exported, since it can be made again from the
+//! repositories, and no change of it affects a search of code. All documents of a commit are in one segment.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fs;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+
+use roaring::RoaringBitmap;
+use serde::{Deserialize, Serialize};
+
+use super::commit_views::CommitViews;
+use super::gate::UntilClosed;
+use super::live::Live;
+use super::manifest::{RepositoryState, RevisionState, sync_folder};
+use super::{Maintenance, Shard, Snapshot, now_ms};
+use crate::IndexError;
+use crate::commit::{CommitKey, NewCommit, file_path};
+use crate::document::{
+    ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts, PathAttributes,
+    ReadError, RepositoryId, RepositoryInfo, RevisionName,
+};
+use crate::options::{NoProgress, ShardOptions, release_memory_of};
+use crate::segment::Segment;
+use crate::segment::build::{Builder, Built, NewDocument};
+use crate::segment::source::Source;
+
+const FOLDER: &str = "commits";
+/// Segments with this much content are not merged. So the result of a merge always fits into one segment.
+pub(super) const MERGE_LIMIT: u64 = 32 << 20;
+
+pub(super) struct CommitIndex {
+    pub(super) shard: Shard,
+    pub(super) views: CommitViews,
+}
+
+impl CommitIndex {
+    pub(super) fn open(of: &Path, number: u32, options: &ShardOptions) -> Result<Self, IndexError> {
+        let (threads, nice) = (options.threads, options.nice);
+        let options = ShardOptions { threads, nice, ..ShardOptions::default() };
+        let shard = Shard::open_folder(&of.join(FOLDER), number, options, None)?;
+        Ok(Self { shard, views: CommitViews::default() })
+    }
+}
+
+/// Where a history ends before its first commit. Times are those of the newest commit that is left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HistoryCut {
+    /// At the limit on commits.
+    Limit(i64),
+    /// At a commit that the repository's source lacks.
+    Missing(i64),
+}
+
+/// How much of a repository's history is indexed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Coverage {
+    /// Number of indexed commits.
+    pub commits: u64,
+    /// The limit on commits when they were listed.
+    pub limit: u64,
+    /// Time of the newest commit that is still to be read.
+    pub unread: Option<i64>,
+    /// Where the history ends, if older commits exist.
+    pub cut: Option<HistoryCut>,
+}
+
+/// A commit in the graph of a [`CommitUpdate`].
+#[derive(Clone, Debug)]
+pub struct CommitNode {
+    /// Its identity.
+    pub key: CommitKey,
+    /// Indexes of those of its parents that are in the graph.
+    pub parents: Vec<u32>,
+}
+
+/// A change of the indexed history of one repository.
+#[derive(Clone, Debug)]
+pub struct CommitUpdate {
+    /// The repository.
+    pub repository: RepositoryInfo,
+    /// Every revision, with its commit in hex and that commit's index in `graph`, if it is there.
+    pub tips: BTreeMap<RevisionName, (String, Option<u32>)>,
+    /// The commits that the revisions reach. Those that are neither indexed nor in `commits` count as unread.
+    pub graph: Vec<CommitNode>,
+    /// Whether the revisions also keep the commits that they had.
+    pub keep: bool,
+    /// Commits of the graph that are not indexed yet.
+    pub commits: Vec<NewCommit>,
+    /// The limit on commits.
+    pub limit: u64,
+    /// Where the graph ends, if older commits exist.
+    pub cut: Option<HistoryCut>,
+}
+
+/// The segment of each commit, by its number, and the commit's documents there.
+type Places = HashMap<CommitKey, (u64, Range<u32>)>;
+
+/// The indexed commits of a repository at one moment.
+pub struct StoredCommits {
+    id: RepositoryId,
+    snapshot: Arc<Snapshot>,
+    places: Places,
+}
+
+impl StoredCommits {
+    /// Returns whether any revision has the commit.
+    pub fn has(&self, key: &CommitKey) -> bool {
+        self.places.contains_key(key)
+    }
+
+    /// Returns whether this revision has the commit.
+    pub fn holds(&self, revision: &str, key: &CommitKey) -> bool {
+        let holds = |(segment, documents): &(u64, Range<u32>)| {
+            let set = self.snapshot.segment(*segment)?.live.of(self.id)?.get(revision)?;
+            Some(set.contains(documents.start))
+        };
+        self.places.get(key).and_then(holds).unwrap_or(false)
+    }
+}
+
+impl Shard {
+    /// Whether this is not the index of commits, which has no symbols.
+    pub(super) fn is_of_code(&self) -> bool {
+        self.commits.is_some()
+    }
+
+    pub(super) fn commit_shard(&self) -> &Self {
+        self.commits.as_ref().map_or(self, |commits| &commits.shard)
+    }
+
+    /// The revisions whose history is indexed, with their commits, and how much of it is. `None` if none is indexed, or
+    /// a part was damaged.
+    pub fn coverage(&self, id: RepositoryId) -> Option<(BTreeMap<RevisionName, String>, Coverage)> {
+        let shard = self.commit_shard();
+        let coverage = shard.snapshot().manifest.repositories.get(&id)?.coverage?;
+        Some((shard.revisions(id)?, coverage))
+    }
+
+    /// Lists the indexed commits of a repository.
+    ///
+    /// # Errors
+    /// When the index cannot be read.
+    pub fn stored_commits(&self, id: RepositoryId) -> Result<StoredCommits, IndexError> {
+        let snapshot = self.commit_shard().snapshot();
+        let places = stored_places(&snapshot, id).inspect_err(|error| self.report(error))?;
+        Ok(StoredCommits { id, snapshot, places })
+    }
+
+    /// Applies an update of the history atomically, and returns the new coverage. The updates of one repository must
+    /// follow each other.
+    ///
+    /// # Errors
+    /// [`IndexError::Closed`], or the error of a failed step. An update that fails changes nothing.
+    pub fn apply_commits(&self, update: &CommitUpdate) -> Result<Coverage, IndexError> {
+        let shard = self.commit_shard();
+        let _writing = shard.writing()?;
+        if !shard.folder.exists() {
+            fs::create_dir(&shard.folder)
+                .map_err(IndexError::io("cannot create", &shard.folder))?;
+            sync_folder(&self.folder)?;
+        }
+        let built = shard.ended(shard.build_commits(update))?;
+        let coverage = shard.commit_commits(update, &built);
+        if let Err(error) = &coverage {
+            shard.discard_unnamed(built.iter().map(|built| built.path.clone()));
+            shard.report(error);
+        }
+        release_memory_of(built.iter().map(|built| built.content_bytes).sum());
+        coverage
+    }
+
+    /// Removes the history of a repository. Unknown repositories are no error.
+    ///
+    /// # Errors
+    /// When the manifest cannot be written, or the shard is closed.
+    pub fn remove_commits(&self, id: RepositoryId) -> Result<(), IndexError> {
+        let Some(commits) = &self.commits else { return Ok(()) };
+        commits.views.forget_tips(id);
+        commits.shard.remove_repository(id)
+    }
+
+    /// Like [`Shard::maintain`], for the history: removes that of repositories that are gone, and merges segments.
+    ///
+    /// # Errors
+    /// As [`Shard::maintain`].
+    pub fn maintain_commits(
+        &self,
+        cancelled: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Maintenance, IndexError> {
+        let Some(commits) = &self.commits else { return Ok(Maintenance::Idle) };
+        commits.views.expire();
+        // Damage was logged when it was found, and `coverage` shows it.
+        commits.shard.take_damage();
+        let stored = commits.shard.snapshot();
+        let code = self.snapshot();
+        for id in stored.infos.keys().filter(|id| !code.infos.contains_key(id)) {
+            self.remove_commits(*id)?;
+        }
+        commits.shard.maintain(cancelled)
+    }
+
+    /// The number of indexed commits, and the size of their segments.
+    pub fn commit_totals(&self) -> (u64, u64) {
+        let manifest = &self.commit_shard().snapshot().manifest;
+        let covered = manifest.repositories.values().filter_map(|state| state.coverage);
+        let bytes = manifest.segments.iter().map(|entry| entry.bytes).sum();
+        (covered.map(|coverage| coverage.commits).sum(), bytes)
+    }
+
+    fn build_commits(&self, update: &CommitUpdate) -> Result<Vec<Built>, IndexError> {
+        let mut all: Vec<_> = update.commits.iter().flat_map(NewCommit::documents).collect();
+        // The changes of one file share lines, so as neighbours they compress well and have few distinct trigrams.
+        all.sort_by(|a, b| file_path(&a.path).cmp(&file_path(&b.path)));
+        let texts = Texts((0..).zip(&all).map(|(at, one)| (one.id, (at, one.text))).collect());
+        let documents = all.into_iter().map(|one| NewDocument {
+            repository: update.repository.id,
+            entry: FileEntry {
+                path: one.path,
+                content: one.id,
+                kind: FileKind::File,
+                attributes: PathAttributes::default(),
+            },
+            known: Some(one.facts),
+        });
+        let builder = Builder {
+            folder: &self.folder,
+            options: &self.options,
+            source: Source::Repository(&texts),
+            progress: &UntilClosed { gate: &self.gate, progress: &NoProgress },
+            repository: &update.repository.name,
+            next_id: &self.next_id,
+            own_contents: true,
+        };
+        builder.build(&documents.collect::<Vec<_>>())
+    }
+
+    fn commit_commits(
+        &self,
+        update: &CommitUpdate,
+        built: &[Built],
+    ) -> Result<Coverage, IndexError> {
+        let id = update.repository.id;
+        let _commit = self.commit.lock();
+        let snapshot = self.snapshot();
+        let mut places = stored_places(&snapshot, id)?;
+        for built in built {
+            add_places(&mut places, (built.id, &Segment::open(&built.path)?), id, |_| true)?;
+        }
+        let mut lives = live_sets(&snapshot, update, &places);
+        let before = snapshot.manifest.repositories.get(&id).filter(|_| update.keep);
+        let coverage =
+            coverage_of(update, &places, &lives, before.and_then(|state| state.coverage));
+        let revision = |(name, (commit, _)): (&RevisionName, &(String, _))| {
+            (name.clone(), RevisionState { commit: commit.clone(), indexed_at: now_ms() })
+        };
+        let state = RepositoryState {
+            info: update.repository.clone(),
+            texts: ForgeTexts::default(),
+            revisions: update.tips.iter().map(revision).collect(),
+            damaged: before.is_some_and(|state| state.damaged),
+            own_contents: true,
+            history: None,
+            coverage: Some(coverage),
+        };
+        let mut manifest = snapshot.manifest.clone();
+        manifest.repositories.insert(id, state);
+        manifest.lost.remove(&id);
+        let written = built.iter().try_for_each(|built| {
+            let live = lives.remove(&built.id).unwrap_or_default();
+            manifest.segments.push(self.entry_of(built, &live)?);
+            Ok(())
+        });
+        lives.retain(|segment, live| {
+            snapshot.segment(*segment).is_some_and(|loaded| loaded.live.of(id) != live.of(id))
+        });
+        let written = written.and_then(|()| self.write_live(&mut manifest, lives));
+        self.commit_or_discard(manifest, written).map(|()| coverage)
+    }
+}
+
+fn stored_places(snapshot: &Snapshot, id: RepositoryId) -> Result<Places, IndexError> {
+    let mut places = Places::new();
+    for loaded in snapshot.segments.iter().filter(|loaded| loaded.live.of(id).is_some()) {
+        let is_alive = |document| loaded.alive.contains(document);
+        add_places(&mut places, (loaded.entry.id, &loaded.segment), id, is_alive)?;
+    }
+    Ok(places)
+}
+
+fn add_places(
+    places: &mut Places,
+    (number, segment): (u64, &Segment),
+    id: RepositoryId,
+    is_alive: impl Fn(u32) -> bool,
+) -> Result<(), IndexError> {
+    let view = segment.view()?;
+    let (commits, documents) = (view.commits(), view.documents_in(id));
+    for commit in &commits.rows[commits.row_of(documents.start)..commits.row_of(documents.end)] {
+        let message = commit.documents.start;
+        if let Some(key) = CommitKey::of_path(view.path(message)).filter(|_| is_alive(message)) {
+            places.insert(key, (number, commit.documents.clone()));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the live sets after an update, for all segments that have or had commits of its repository.
+fn live_sets(snapshot: &Snapshot, update: &CommitUpdate, places: &Places) -> BTreeMap<u64, Live> {
+    let id = update.repository.id;
+    let mut lives = BTreeMap::new();
+    for loaded in &snapshot.segments {
+        let Some(revisions) = loaded.live.of(id) else { continue };
+        let mut live = (*loaded.live).clone();
+        for name in revisions.keys().filter(|name| !update.keep || !update.tips.contains_key(*name))
+        {
+            live.set(id, name, RoaringBitmap::new());
+        }
+        lives.insert(loaded.entry.id, live);
+    }
+    let of_nodes: Vec<_> = update.graph.iter().map(|node| places.get(&node.key)).collect();
+    for (name, (_, tip)) in &update.tips {
+        let mut sets: BTreeMap<u64, RoaringBitmap> = BTreeMap::new();
+        let (mut is_seen, mut next) = (vec![false; update.graph.len()], Vec::from_iter(*tip));
+        while let Some(node) = next.pop().map(|node| node as usize) {
+            if is_seen.get_mut(node).is_some_and(|is_seen| !std::mem::replace(is_seen, true)) {
+                next.extend(&update.graph[node].parents);
+                if let Some((segment, documents)) = of_nodes[node] {
+                    sets.entry(*segment).or_default().insert_range(documents.clone());
+                }
+            }
+        }
+        for (segment, mut set) in sets {
+            let live: &mut Live = lives.entry(segment).or_default();
+            if let Some(kept) = live.of(id).and_then(|revisions| revisions.get(name)) {
+                set |= kept;
+            }
+            live.set(id, name, set);
+        }
+    }
+    lives
+}
+
+fn coverage_of(
+    update: &CommitUpdate,
+    places: &Places,
+    lives: &BTreeMap<u64, Live>,
+    kept: Option<Coverage>,
+) -> Coverage {
+    let alive = |(segment, live): (&u64, &Live)| {
+        let sets = live.of(update.repository.id).into_iter().flat_map(BTreeMap::values);
+        (*segment, sets.fold(RoaringBitmap::new(), |all, set| all | set))
+    };
+    let alive: HashMap<u64, RoaringBitmap> = lives.iter().map(alive).collect();
+    let is_alive = |(segment, documents): &&(u64, Range<u32>)| {
+        alive.get(segment).is_some_and(|set| set.contains(documents.start))
+    };
+    let unread = update.graph.iter().map(|node| node.key).filter(|key| !places.contains_key(key));
+    let unread = unread.map(|key| i64::from(key.seconds())).max();
+    let kept = kept.unwrap_or_default();
+    Coverage {
+        commits: places.values().filter(is_alive).count() as u64,
+        limit: update.limit,
+        unread: unread.max(kept.unread),
+        cut: update.cut.or(kept.cut),
+    }
+}
+
+/// Contents in memory, each with its place in the order of reading.
+struct Texts<'a>(HashMap<ContentId, (u64, &'a [u8])>);
+
+impl ContentSource for Texts<'_> {
+    fn reader(&self) -> Result<Box<dyn ContentReader + '_>, ReadError> {
+        Ok(Box::new(self))
+    }
+
+    fn locality(&self, id: &ContentId) -> u64 {
+        self.0.get(id).map_or(0, |(place, _)| *place)
+    }
+}
+
+impl ContentReader for &Texts<'_> {
+    fn read(&mut self, id: &ContentId, _: u64, into: &mut Vec<u8>) -> Result<(), ReadError> {
+        let (_, text) = self.0.get(id).ok_or(ReadError::Missing)?;
+        into.clear();
+        into.extend_from_slice(text);
+        Ok(())
+    }
+}
