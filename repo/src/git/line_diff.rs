@@ -16,11 +16,48 @@ use gix::diff::blob::{
 const PART_LINES: usize = 16 << 10;
 /// Width of a tab when lines are compared by their indentation, as in git.
 const TAB_WIDTH: u8 = 8;
+/// Common beginnings and ends are found in blocks of this size.
+const BLOCK_BYTES: usize = 256;
+/// Common bytes that are compared all the same, as hunks may slide into them.
+const MARGIN_BYTES: usize = 1 << 10;
 
 type RangePair = (Range<usize>, Range<usize>);
 
 /// Returns the differences in order, or `None` if the time ends first.
 pub(super) fn hunks(before: &[u8], after: &[u8], until: Instant) -> Option<Vec<Hunk>> {
+    hunks_by(Algorithm::Histogram, (before, after), until)
+}
+
+/// Like [`hunks`], with git's default algorithm. Most changes are small, so the lines that both
+/// texts begin and end with are not compared.
+pub(super) fn git_hunks(before: &[u8], after: &[u8], until: Instant) -> Option<Vec<Hunk>> {
+    let blocks = before.chunks_exact(BLOCK_BYTES).zip(after.chunks_exact(BLOCK_BYTES));
+    let same =
+        (blocks.take_while(|(a, b)| a == b).count() * BLOCK_BYTES).saturating_sub(MARGIN_BYTES);
+    let start = memchr::memrchr(b'\n', &before[..same]).map_or(0, |end| end + 1);
+    let skipped = memchr::memchr_iter(b'\n', &before[..start]).count() as u32;
+    let (before, after) = (&before[start..], &after[start..]);
+
+    let blocks = before.rchunks_exact(BLOCK_BYTES).zip(after.rchunks_exact(BLOCK_BYTES));
+    let same =
+        (blocks.take_while(|(a, b)| a == b).count() * BLOCK_BYTES).saturating_sub(MARGIN_BYTES);
+    let rest =
+        memchr::memchr(b'\n', &before[before.len() - same..]).map_or(0, |end| same - end - 1);
+    let texts = (&before[..before.len() - rest], &after[..after.len() - rest]);
+
+    let hunks = hunks_by(Algorithm::Myers, texts, until)?;
+    Some(hunks.into_iter().map(|hunk| moved(hunk, (skipped, skipped))).collect())
+}
+
+fn moved(Hunk { before, after }: Hunk, (old, new): (u32, u32)) -> Hunk {
+    Hunk { before: before.start + old..before.end + old, after: after.start + new..after.end + new }
+}
+
+fn hunks_by(
+    algorithm: Algorithm,
+    (before, after): (&[u8], &[u8]),
+    until: Instant,
+) -> Option<Vec<Hunk>> {
     let is_over = || Instant::now() >= until;
     let input = InternedInput::new(before, after);
     if is_over() {
@@ -35,7 +72,7 @@ pub(super) fn hunks(before: &[u8], after: &[u8], until: Instant) -> Option<Vec<H
             }
             let first = |lines: &Range<usize>| lines.start..lines.end.min(lines.start + PART_LINES);
             let mut these = (first(&rest.0), first(&rest.1));
-            let mut found = compare(&input, &these);
+            let mut found = compare(algorithm, &input, &these);
             if these != rest {
                 // Differing lines at the end may match lines that follow.
                 trim_trailing_hunk(&mut these, &mut found);
@@ -62,14 +99,22 @@ fn trim_trailing_hunk((before, after): &mut RangePair, found: &mut Vec<Hunk>) {
     }
 }
 
-fn compare(input: &InternedInput<&[u8]>, (before, after): &RangePair) -> Vec<Hunk> {
+fn compare(
+    algorithm: Algorithm,
+    input: &InternedInput<&[u8]>,
+    (before, after): &RangePair,
+) -> Vec<Hunk> {
     let (old, new) = (&input.before[before.clone()], &input.after[after.clone()]);
     if old == new {
         return Vec::new();
     }
     // The duration of a comparison grows with the largest token.
     let mut numbers: HashMap<Token, Token> = HashMap::new();
+    let is_whole = (old.len(), new.len()) == (input.before.len(), input.after.len());
     let mut renumbered = |lines: &[Token]| -> Vec<Token> {
+        if is_whole {
+            return lines.to_vec();
+        }
         let number = |line: &Token| {
             let next = Token(numbers.len() as u32);
             *numbers.entry(*line).or_insert(next)
@@ -78,14 +123,10 @@ fn compare(input: &InternedInput<&[u8]>, (before, after): &RangePair) -> Vec<Hun
     };
     let (small_old, small_new) = (renumbered(old), renumbered(new));
     let mut diff = Diff::default();
-    diff.compute_with(Algorithm::Histogram, &small_old, &small_new, numbers.len() as u32);
+    let tokens = if is_whole { input.interner.num_tokens() } else { numbers.len() as u32 };
+    diff.compute_with(algorithm, &small_old, &small_new, tokens);
     diff.postprocess_with(old, new, indentation(&input.interner));
-    let moved = |lines: Range<u32>, by: usize| lines.start + by as u32..lines.end + by as u32;
-    let hunks = diff.hunks().map(|hunk| Hunk {
-        before: moved(hunk.before, before.start),
-        after: moved(hunk.after, after.start),
-    });
-    hunks.collect()
+    diff.hunks().map(|hunk| moved(hunk, (before.start as u32, after.start as u32))).collect()
 }
 
 fn indentation(lines: &Interner<&[u8]>) -> IndentHeuristic<impl Fn(Token) -> IndentLevel> {

@@ -14,7 +14,7 @@ use super::tree::Trees;
 
 /// Size of the largest version that is compared.
 const MAX_COMPARED_BYTES: u64 = 2 << 20;
-const COMPARISON_DEADLINE: Duration = Duration::from_secs(10);
+pub(super) const COMPARISON_DEADLINE: Duration = Duration::from_secs(10);
 const CONTEXT_LINES: u32 = 3;
 const MAX_HEADING_BYTES: usize = 80;
 const NO_LINE_FEED: &str = "\\ No newline at end of file";
@@ -64,20 +64,22 @@ pub(crate) fn patch(trees: &mut Trees<'_, '_>, change: &Change) -> Result<Patch,
 }
 
 /// Returns the text of a version, or the reason why it has none.
-fn text(trees: &mut Trees<'_, '_>, side: Option<&Side>) -> Result<Result<String, Patch>, GitError> {
+pub(super) fn text(
+    trees: &mut Trees<'_, '_>,
+    side: Option<&Side>,
+) -> Result<Result<String, Patch>, GitError> {
     let Some(side) = side else { return Ok(Ok(String::new())) };
     if side.kind == EntryKind::Commit {
         return Ok(Ok(format!("Subproject commit {}\n", side.id)));
     }
-    if trees.size(&side.id).is_some_and(|size| size > MAX_COMPARED_BYTES) {
-        return Ok(Err(Patch::TooLarge));
-    }
     let Some(bytes) = trees.content(&side.id, MAX_COMPARED_BYTES)? else {
-        return Ok(Err(Patch::Unreadable));
+        let is_large = trees.size(&side.id).is_some_and(|size| size > MAX_COMPARED_BYTES);
+        return Ok(Err(if is_large { Patch::TooLarge } else { Patch::Unreadable }));
     };
     let text = match decode(bytes, None) {
         Some((text, _)) => text,
-        None => String::from_utf8_lossy(bytes).into_owned(),
+        None => std::str::from_utf8(bytes)
+            .map_or_else(|_| String::from_utf8_lossy(bytes).into_owned(), str::to_owned),
     };
     Ok(if text.contains('\0') { Err(Patch::Binary) } else { Ok(text) })
 }

@@ -19,6 +19,10 @@ pub(crate) struct Backlog {
     pub(crate) maintenance: WorkQueue<()>,
     /// Repositories whose last changes are still to be read.
     pub(crate) history: WorkQueue<()>,
+    /// Repositories whose index of commits may be behind their code.
+    pub(crate) commits: WorkQueue<()>,
+    /// Only a signal: segments of commits may be due for a merge.
+    pub(crate) commit_merges: WorkQueue<()>,
     /// Always empty outside of a cluster.
     pub(crate) mirrors: WorkQueue<MirrorWork>,
 }
@@ -27,12 +31,15 @@ impl Backlog {
     pub(crate) fn wake_all(&self) {
         self.maintenance.wake();
         self.history.wake();
+        self.commits.wake();
+        self.commit_merges.wake();
         self.mirrors.wake();
     }
 
     pub(crate) fn forget_shard(&self, in_shard: impl Fn(&RepositoryId) -> bool) {
         self.maintenance.pending.lock().retain(|id, _| !in_shard(id));
         self.history.pending.lock().retain(|id, _| !in_shard(id));
+        self.commits.pending.lock().retain(|id, _| !in_shard(id));
         self.mirrors.pending.lock().retain(|id, _| !in_shard(id));
     }
 }
@@ -62,6 +69,10 @@ impl<W> WorkQueue<W> {
 
     pub(crate) fn ids(&self) -> Vec<RepositoryId> {
         self.pending.lock().keys().copied().collect()
+    }
+
+    pub(crate) fn has(&self, is_ready: impl Fn(RepositoryId) -> bool) -> bool {
+        self.pending.lock().keys().any(|id| is_ready(*id))
     }
 
     pub(crate) fn take_first(

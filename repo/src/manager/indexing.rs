@@ -220,6 +220,14 @@ impl Indexer<'_> {
         if old == Some(hex.as_str()) {
             return Ok(None);
         }
+        let id = self.record.repository.id;
+        if let (Some(from), Some(1..)) = (old, self.inner.max_commits.get())
+            && let Ok(before) = ObjectId::from_hex(from.as_bytes())
+            && git::is_recent_ancestor(&mut trees, &before, commit)?
+            && let Ok(shard) = self.inner.index.shard_of(id)
+        {
+            shard.note_fast_forward(id, &name, from, &hex);
+        }
         if let Some(from) = old
             && let Ok(before) = ObjectId::from_hex(from.as_bytes())
             && let Some(difference) = trees.diff(&before, &commit)?

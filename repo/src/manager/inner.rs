@@ -55,6 +55,8 @@ pub(crate) struct Inner {
     pub(crate) ancestries: Arc<Ancestries>,
     pub(crate) usage: UsageCounters,
     pub(crate) place_parts: OnceLock<Arc<PartPlacer>>,
+    /// Maximum number of indexed commits of a repository. None are read until it is set.
+    pub(crate) max_commits: OnceLock<u64>,
 }
 
 /// The last comparison of copies with the catalog.
@@ -88,6 +90,7 @@ impl Inner {
             ancestries: Arc::default(),
             usage: UsageCounters::default(),
             place_parts: OnceLock::new(),
+            max_commits: OnceLock::new(),
             config,
             remotes,
             catalog,
@@ -183,6 +186,11 @@ impl Inner {
         let mut shards = self.index.shards();
         shards.retain(|shard| self.owns_shard(shard.number()));
         shards
+    }
+
+    pub(crate) fn schedule_commits(&self, id: RepositoryId) {
+        self.backlog.commits.insert(id, ());
+        self.backlog.commits.wake();
     }
 
     pub(crate) fn schedule_history(&self, id: RepositoryId) {

@@ -176,6 +176,7 @@ async fn index_fetched(
     let started = Instant::now();
     let outcome = apply(inner, (&record, wanted), fetched, job.kind, cancel).await?;
     inner.visibility.forget_unindexed(id);
+    inner.schedule_commits(id);
     inner.config.indexed.observe(started.elapsed());
     crate::failpoint!("job-indexed");
     if inner.index.shard_of(id)?.symbols_pending(id) {

@@ -291,6 +291,7 @@ impl MirrorBackup<'_> {
             self.runtime.block_on(self.inner.request(self.id, JobKind::Sync))?;
         }
         self.inner.schedule_history(self.id);
+        self.inner.schedule_commits(self.id);
         Ok(())
     }
 

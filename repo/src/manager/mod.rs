@@ -7,6 +7,7 @@ mod archive_requests;
 mod archiving;
 mod backlog;
 mod browse;
+mod commit_index;
 mod commits;
 mod content_check;
 mod copies;
@@ -60,6 +61,7 @@ use aeterna_index::{RepositoryId, ShardSet};
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
+pub use commit_index::HistoryTotals;
 pub use commits::{ChangedFile, Comparison, Diff};
 pub use counters::RestoredMirrors;
 pub use document_source::{
@@ -143,6 +145,8 @@ impl RepoManager {
         let threads = vec![
             start_thread("maintenance", &inner, &failed, maintenance::run)?,
             start_thread("history", &inner, &failed, history::run)?,
+            start_thread("commits", &inner, &failed, commit_index::read)?,
+            start_thread("commit-merges", &inner, &failed, commit_index::merge)?,
             start_thread("mirrors", &inner, &failed, mirrors::run)?,
         ];
         let tasks = vec![

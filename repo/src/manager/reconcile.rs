@@ -245,6 +245,7 @@ async fn repository(inner: &Inner, catalog: &Catalog, record: &Record) -> Result
     }
     inner.visibility.note_unindexed(record);
     inner.visibility.show(&repository.tenant, id);
+    inner.schedule_commits(id);
     let difference = difference(inner, repository)?;
     let is_idle = matches!(repository.state, State::Requested | State::Pending | State::Rejected);
     if inner.cluster.is_some() {

@@ -1,0 +1,264 @@
+//! Background threads that index the commits of repositories, and merge the segments of these.
+//!
+//! Each step compares the index with the mirror, reads the newest commits that the index lacks, and
+//! stores them atomically, so nothing else needs to survive a restart. A repository that has changed
+//! gets a short step first. Long steps read the older commits, and end when another has changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_index::{
+    CommitUpdate, Coverage, HistoryCut, IndexError, Maintenance, RepositoryId, RepositoryInfo,
+    Shard, StoredCommits,
+};
+use gix::hash::ObjectId;
+use tokio::runtime::Handle;
+
+use super::RepoManager;
+use super::inner::Inner;
+use crate::ManagerError;
+use crate::collection::is_of_documents;
+use crate::git::{CommitGraph, GitError, Mirror, Trees, read_commit};
+
+/// Idle time after which failed work is retried.
+const RETRY_DELAY: Duration = Duration::from_secs(60);
+/// Time for which a step reads commits even if other repositories wait.
+const SHORT_STEP: Duration = Duration::from_millis(250);
+const LONG_STEP: Duration = Duration::from_secs(20);
+/// A step ends with the commit that reaches this size.
+const STEP_BYTES: usize = 16 << 20;
+/// With more new commits than this, all commits are listed again.
+const MAX_PUSHED: usize = 5_000;
+
+type Tips = BTreeMap<String, String>;
+
+/// Size and progress of the index of commits, in the shards that a node owns.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HistoryTotals {
+    pub commits: u64,
+    pub bytes: u64,
+    /// Repositories with commits that are still to be indexed.
+    pub pending: u64,
+}
+
+impl RepoManager {
+    /// Starts to index the newest `max_commits` commits of each repository, for `type:diff` and
+    /// `type:commit`. With 0, indexed commits are deleted. Only the first call counts.
+    pub fn index_history(&self, max_commits: u64) {
+        self.inner.max_commits.get_or_init(|| max_commits);
+        self.inner.backlog.commits.wake();
+    }
+
+    pub fn history_totals(&self) -> HistoryTotals {
+        let mut totals = HistoryTotals::default();
+        for shard in self.inner.owned_shards() {
+            let (commits, bytes) = shard.commit_totals();
+            totals.commits += commits;
+            totals.bytes += bytes;
+        }
+        HistoryTotals { pending: pending(&self.inner).len() as u64, ..totals }
+    }
+}
+
+fn pending(inner: &Inner) -> Vec<RepositoryId> {
+    let shards = inner.owned_shards().into_iter();
+    let shards = shards.filter(|_| matches!(inner.max_commits.get(), Some(1..)));
+    let infos = shards.flat_map(|shard| shard.commits_pending());
+    infos.filter(|info| has_history(info)).map(|info| info.id).collect()
+}
+
+/// The first part of a repository has the history of all.
+fn has_history(info: &RepositoryInfo) -> bool {
+    !is_of_documents(&info.tenant) && info.whole() == info.id
+}
+
+pub(crate) fn read(inner: &Arc<Inner>, _: &Handle) {
+    aeterna_index::yield_to_searches(inner.config.background_nice);
+    let (queue, mut unfinished) = (&inner.backlog.commits, BTreeSet::new());
+    let mut swept = Instant::now();
+    while !inner.stopping() {
+        let limit = inner.max_commits.get().filter(|_| inner.pauses.current().is_none());
+        let next = limit.and_then(|limit| match queue.take_first(|id| inner.owns_repository(id)) {
+            Some((id, ())) => Some((id, *limit, SHORT_STEP)),
+            None => Some((unfinished.pop_first()?, *limit, LONG_STEP)),
+        });
+        let Some((id, limit, longest)) = next else {
+            queue.wait(RETRY_DELAY.saturating_sub(swept.elapsed()));
+            if swept.elapsed() >= RETRY_DELAY {
+                unfinished.extend(pending(inner));
+                swept = Instant::now();
+            }
+            continue;
+        };
+        match (Step { inner, id, limit, longest }).run() {
+            Ok(coverage) => unfinished.extend(coverage.and_then(|one| one.unread).map(|_| id)),
+            Err(error) => handle_failure(inner, Some(id), &error),
+        }
+    }
+}
+
+pub(crate) fn merge(inner: &Arc<Inner>, _: &Handle) {
+    aeterna_index::yield_to_searches(inner.config.background_nice);
+    while !inner.stopping() {
+        inner.backlog.commit_merges.wait(RETRY_DELAY);
+        for shard in inner.owned_shards() {
+            if inner.stopping() || inner.pauses.current().is_some() {
+                break;
+            }
+            match shard.maintain_commits(&|| inner.stopping()) {
+                Ok(Maintenance::Idle) => {}
+                Ok(_) => inner.backlog.commit_merges.wake(),
+                Err(error) => handle_failure(inner, None, &error.into()),
+            }
+        }
+    }
+}
+
+fn handle_failure(inner: &Inner, id: Option<RepositoryId>, error: &ManagerError) {
+    match error {
+        // The node stops, or has released the shard.
+        ManagerError::Git(GitError::Cancelled)
+        | ManagerError::Index(IndexError::Cancelled | IndexError::Closed { .. }) => {}
+        _ if error.is_disk_full() => inner.pauses.begin_disk_full(error.to_string()),
+        _ => {
+            let repository = id.map(tracing::field::display);
+            tracing::warn!(repository, %error, "commits cannot be indexed; tried again");
+        }
+    }
+}
+
+struct Step<'a> {
+    inner: &'a Inner,
+    id: RepositoryId,
+    limit: u64,
+    longest: Duration,
+}
+
+impl Step<'_> {
+    /// Returns the new coverage, or `None` if there was nothing to do.
+    fn run(&self) -> Result<Option<Coverage>, ManagerError> {
+        let Self { inner, id, limit, .. } = *self;
+        let shard = inner.index.shard_of(id).ok().filter(|_| inner.owns_repository(id));
+        let Some(shard) = shard else { return Ok(None) };
+        if limit == 0 {
+            return Ok(shard.remove_commits(id).map(|()| None)?);
+        }
+        let repository = shard.repository(id).filter(has_history);
+        let (Some(repository), Some(tips)) = (repository, shard.revisions(id)) else {
+            return Ok(None);
+        };
+        let known = shard.coverage(id).filter(|(_, coverage)| coverage.limit == limit);
+        let is_done = |(read, coverage): &(Tips, Coverage)| {
+            // Missing commits may have arrived.
+            *read == tips && coverage.unread.is_none() && !is_shallow(coverage)
+        };
+        if known.as_ref().map_or(tips.is_empty() && shard.coverage(id).is_none(), is_done) {
+            return Ok(None);
+        }
+        // A shard's new owner restores its mirrors later, and perhaps in an older state.
+        let Some(mirror) = Mirror::open(&inner.mirror_path(id))? else { return Ok(None) };
+        let objects = mirror.objects(inner.config.git.delta_cache_bytes)?;
+        let ids: Vec<ObjectId> = tips.values().filter_map(object_id).collect();
+        if !ids.iter().all(|commit| objects.has(commit)) {
+            return Ok(None);
+        }
+        let stop = || inner.stopping() || !inner.owns_repository(id);
+        let mut reader = objects.reader();
+        let mut trees = Trees::new(&mut reader, usize::MAX, &stop);
+        self.update(&shard, &mut trees, (repository, tips), known)
+    }
+
+    fn update(
+        &self,
+        shard: &Shard,
+        trees: &mut Trees<'_, '_>,
+        (repository, tips): (RepositoryInfo, Tips),
+        known: Option<(Tips, Coverage)>,
+    ) -> Result<Option<Coverage>, ManagerError> {
+        let started = Instant::now();
+        let stored = shard.stored_commits(self.id)?;
+        let pushed = match &known {
+            Some(known) => self.pushed(trees, &stored, known, &tips)?,
+            None => None,
+        };
+        let keep = pushed.is_some();
+        let ids: Vec<ObjectId> = tips.values().filter_map(object_id).collect();
+        let graph = match pushed {
+            Some(graph) => graph,
+            None => CommitGraph::newest(trees, &ids, self.limit as usize)?,
+        };
+        let unread = graph.unread(|key| stored.has(key));
+        let is_same = |(read, coverage): &(Tips, Coverage)| {
+            *read == tips && coverage.unread.is_none() && coverage.cut == graph.cut
+        };
+        if unread.is_empty() && known.as_ref().is_some_and(is_same) {
+            return Ok(None);
+        }
+        // However often steps are cut short, listing takes at most half of the time.
+        let (shortest, reading) = (SHORT_STEP.max(started.elapsed()), Instant::now());
+        let (mut commits, mut bytes) = (Vec::new(), 0);
+        for id in unread {
+            let (commit, size) = read_commit(trees, id)?;
+            commits.push(commit);
+            bytes += size;
+            let others_wait =
+                || self.inner.backlog.commits.has(|id| self.inner.owns_repository(id));
+            let spent = reading.elapsed();
+            if bytes >= STEP_BYTES || spent >= shortest && (spent >= self.longest || others_wait())
+            {
+                break;
+            }
+        }
+        let tip = |(name, commit): (String, String)| {
+            let number = object_id(&commit).and_then(|id| graph.number_of(&id));
+            (name, (commit, number))
+        };
+        let coverage = shard.apply_commits(&CommitUpdate {
+            repository,
+            tips: tips.into_iter().map(tip).collect(),
+            graph: graph.nodes(),
+            keep,
+            commits,
+            limit: self.limit,
+            cut: graph.cut,
+        })?;
+        self.inner.backlog.commit_merges.wake();
+        Ok(Some(coverage))
+    }
+
+    /// Lists only the new commits, if revisions have done nothing but gain some or disappear.
+    fn pushed(
+        &self,
+        trees: &mut Trees<'_, '_>,
+        stored: &StoredCommits,
+        (read, coverage): &(Tips, Coverage),
+        tips: &Tips,
+    ) -> Result<Option<CommitGraph>, GitError> {
+        if read == tips || is_shallow(coverage) {
+            return Ok(None);
+        }
+        // A history at its limit may grow by a tenth before the oldest commits are dropped.
+        let room = (self.limit + self.limit / 10).saturating_sub(coverage.commits);
+        let room = MAX_PUSHED.min(room as usize);
+        let mut graph = CommitGraph::default();
+        for (name, tip) in tips.iter().filter(|(name, tip)| read.get(*name) != Some(*tip)) {
+            let Some(ends) = read.get(name).and_then(object_id).zip(object_id(tip)) else {
+                return Ok(None);
+            };
+            if !graph.extend(trees, ends, |key| stored.holds(name, key), room)? {
+                return Ok(None);
+            }
+        }
+        Ok(Some(graph))
+    }
+}
+
+fn is_shallow(coverage: &Coverage) -> bool {
+    matches!(coverage.cut, Some(HistoryCut::Missing(_)))
+}
+
+fn object_id(hex: impl AsRef<str>) -> Option<ObjectId> {
+    ObjectId::from_hex(hex.as_ref().as_bytes()).ok()
+}
