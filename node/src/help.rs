@@ -36,6 +36,7 @@ pub static PAGES: &[Page] = pages![
     "decisions/README"
     "dependencies"
     "forges"
+    "history"
     "http-api"
     "kubernetes"
     "languages"

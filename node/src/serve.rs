@@ -333,6 +333,7 @@ async fn open(
             }
         }
     };
+    manager.index_history(config.history_max_commits);
     starting.stop_waiting();
     Ok(OpenedNode { manager, opening, cluster_metrics, metrics })
 }

@@ -1,8 +1,10 @@
 //! The parts of results of `type:diff` and `type:commit` that results about code do not have.
 
+use aeterna_index::search::{FoundChange, FoundHunk, FoundLine};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::history::commit_time;
 use super::search::Span;
 
 /// The commit of a result of type `diff` or `commit`. Its id is the result's `commit`.
@@ -67,4 +69,39 @@ pub enum LineChange {
     Added,
     /// The parent has it, and the commit does not.
     Removed,
+}
+
+impl From<FoundChange> for Change {
+    fn from(change: FoundChange) -> Self {
+        Self {
+            author: change.author,
+            authored_at: commit_time(change.authored),
+            committer: change.committer,
+            committed_at: commit_time(change.committed),
+            subject: change.subject,
+            status: change.status.map(|status| status.as_str().to_owned()),
+            old_path: change.old_path,
+        }
+    }
+}
+
+impl From<FoundHunk> for MatchedHunk {
+    fn from(FoundHunk { old, new, lines, .. }: FoundHunk) -> Self {
+        let [(old_start, old_lines), (new_start, new_lines)] = [old, new]
+            .map(|lines| (lines.start + u32::from(!lines.is_empty()), lines.len() as u32));
+        let lines = lines.into_iter().map(ChangedLine::from).collect();
+        Self { old_start, old_lines, new_start, new_lines, lines }
+    }
+}
+
+impl From<FoundLine> for ChangedLine {
+    fn from(line: FoundLine) -> Self {
+        Self {
+            kind: if line.is_added { LineChange::Added } else { LineChange::Removed },
+            line: line.line,
+            content: line.text,
+            ranges: line.ranges.into_iter().map(Span::from).collect(),
+            cut: line.is_cut,
+        }
+    }
 }

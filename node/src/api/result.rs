@@ -4,13 +4,16 @@
 //! the API; what is written is what those types would be written as.
 
 use aeterna_index::Ticket;
-use aeterna_index::search::{Chunk, Match, MatchKind, MatchRange, Position, SymbolHit};
+use aeterna_index::search::{
+    Chunk, FoundChange, Match, MatchKind, MatchRange, Position, SymbolHit,
+};
 use aeterna_repo::collection::is_of_documents;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use time::OffsetDateTime;
 
+use super::changes::{Change, MatchedHunk};
 use super::search::{ForgePage, SearchResult};
 use super::{json, time_of};
 
@@ -30,7 +33,10 @@ pub fn write_result(found: &Match, into: &mut Vec<u8>) {
                 .sum::<usize>(),
     );
     let ticket = ticket_of(found);
+    let change = FoundChange::of(found);
     let kind = match (&ticket, found.kind) {
+        _ if change.as_ref().is_some_and(|change| change.status.is_some()) => "diff",
+        _ if change.is_some() => "commit",
         (Some(ticket), _) => ticket.kind.as_str(),
         (None, MatchKind::Content) => "content",
         (None, MatchKind::Path) => "path",
@@ -58,7 +64,14 @@ pub fn write_result(found: &Match, into: &mut Vec<u8>) {
     if let Some(ticket) = ticket {
         field(into, ",\"page\":", &ForgePage::from(ticket));
     }
-    if !found.description.is_empty() {
+    if let Some(mut change) = change {
+        let hunks = std::mem::take(&mut change.hunks).into_iter().map(MatchedHunk::from);
+        let hunks: Vec<MatchedHunk> = hunks.collect();
+        field(into, ",\"change\":", &Change::from(change));
+        if !hunks.is_empty() {
+            field(into, ",\"hunks\":", &hunks);
+        }
+    } else if !found.description.is_empty() {
         field(into, ",\"description\":", &found.description);
     }
     field(into, ",\"score\":", &found.score);

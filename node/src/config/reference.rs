@@ -31,7 +31,7 @@ page_size = 100
 const SECTIONS: &[(&str, &[&str])] = &[
     ("Node", &[""]),
     ("Search", &["search"]),
-    ("Indexing", &["indexing"]),
+    ("Indexing", &["indexing", "history"]),
     ("Git", &["git"]),
     ("HTTP", &["http", "operations"]),
     ("Access", &["access", "openid"]),

@@ -1,6 +1,6 @@
 //! The cache key of a search's first page.
 
-use aeterna_index::search::{Limits, SearchRequest, Visible, depends_on_time};
+use aeterna_index::search::{Limits, SearchRequest, Visible, depends_on_time, history_kind};
 use aeterna_repo::RepoManager;
 
 use crate::cache::{Digester, Key, Kind, RepositorySets};
@@ -9,8 +9,8 @@ use crate::cache::{Digester, Key, Kind, RepositorySets};
 pub type States = Vec<(u32, u64)>;
 
 /// Returns the cache key for a request, and the states of the shards that it searches. `None` if
-/// the response cannot be cached: for later pages, explanations, and queries that depend on the
-/// time.
+/// the response cannot be cached: for later pages, explanations, queries that depend on the
+/// time, and those of the history, which has other states than the code.
 ///
 /// The key contains the repositories that the caller may find instead of the caller, so callers
 /// with the same permissions share cached pages.
@@ -50,7 +50,7 @@ pub fn key_of(
         ranges_per_document,
         line_bytes,
     } = limits;
-    if cursor.is_some() || *explain || depends_on_time(query) {
+    if cursor.is_some() || *explain || depends_on_time(query) || history_kind(query).is_some() {
         return None;
     }
     let visible = match visible {

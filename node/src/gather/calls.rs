@@ -5,7 +5,8 @@ use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::{Output, SearchError};
+use aeterna_index::query::ErrorCode;
+use aeterna_index::search::{Output, SearchError, history_kind, is_cursor_of};
 use tokio::time::timeout;
 
 use super::part::MessageStream;
@@ -163,6 +164,10 @@ impl Gathering<'_> {
             self.cancel_hedges(source, "lost");
         }
         match part {
+            _ if self.lacks_history(&part) => {
+                let why = "it runs an earlier release, which cannot search the history".to_owned();
+                return self.failed(source, PartFailure::Broken(why), output);
+            }
             Message::Begin(begin) => return self.handle_begin(source, begin),
             Message::InParts(found) => self.gather.in_parts(source, found),
             Message::Ranked(ranked) => self.gather.push(source, ranked),
@@ -181,6 +186,27 @@ impl Gathering<'_> {
             Message::Failed(failed) => return self.failed(source, failed, output),
         }
         Ok(())
+    }
+
+    /// Returns whether a node does not understand a query of the history, which this node has found
+    /// valid: it refuses the query, or searches the code for its text.
+    fn lacks_history(&self, part: &Message) -> bool {
+        let is_of_history = || history_kind(&self.request.query).is_some();
+        match part {
+            Message::Begin(begin) => {
+                let shards = self.cluster.manager().index().count();
+                is_of_history() && !is_cursor_of(&begin.pinned, self.request, shards)
+            }
+            Message::Failed(PartFailure::Refused(GatherError::Refused(refusal))) => {
+                let codes = [
+                    ErrorCode::NotSupportedHere,
+                    ErrorCode::UnknownQualifier,
+                    ErrorCode::InvalidValue,
+                ];
+                codes.iter().any(|code| code.as_str() == refusal.body.code) && is_of_history()
+            }
+            _ => false,
+        }
     }
 
     /// Ends a call whose part is complete.

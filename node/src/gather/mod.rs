@@ -21,7 +21,7 @@ use aeterna_access::Caller;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{
     Cancel, Ending, Gather, Held, Output, Progress, Ranked, SearchError, SearchRequest,
-    SearchResponse, SkipReason, Skipped, Step, cursor_at, page_of,
+    SearchResponse, SkipReason, Skipped, Step, cursor_at, history_kind, page_of,
 };
 use tokio::runtime::Handle;
 
@@ -143,7 +143,8 @@ pub fn search(
         page,
         calls: Vec::new(),
         away: Vec::new(),
-        slow_after: cluster.hedging().bound(),
+        // Copies of shards have no history, so asking them early would only make the answer short.
+        slow_after: cluster.hedging().bound().filter(|_| history_kind(&request.query).is_none()),
         held_back: Vec::new(),
         held: request.require_complete.then(Held::default),
     };

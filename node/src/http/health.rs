@@ -175,6 +175,7 @@ pub(super) async fn measure(state: &AppState) -> Result<String, Problem> {
             Some(cluster) => cluster.alive(),
             None => u64::from(health.catalog && health.failed_tasks.is_empty()),
         },
+        history: state.manager.history_totals(),
         ..RepositoryGauges::default()
     };
     // A copy's data is counted at the shard's owner.

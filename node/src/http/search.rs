@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use aeterna_access::Caller;
 use aeterna_index::query::{About, LanguageNames, ParseOptions, parse};
-use aeterna_index::search::{Alert, Cancel, Limits, Output, SearchRequest, SearchResponse, about};
+use aeterna_index::search::{
+    Alert, Cancel, Limits, Output, SearchRequest, SearchResponse, about, history_kind,
+};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -286,6 +288,10 @@ pub fn of_one_kind(
     request: &SearchRequest,
     output: &dyn Output,
 ) -> Result<SearchResponse, Problem> {
+    if state.config.history_max_commits == 0 && history_kind(&request.query).is_some() {
+        let detail = "the history is not indexed on this server; `history.max_commits` turns it on";
+        return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
+    }
     match &state.cluster {
         Some(cluster) => {
             let here = (cluster, &state.access, &state.pages);

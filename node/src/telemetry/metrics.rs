@@ -3,6 +3,7 @@
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use aeterna_repo::manager::HistoryTotals;
 use aeterna_repo::{DiskSpace, RemoteCall};
 use prometheus_client::encoding::{EncodeLabelSet, text};
 use prometheus_client::metrics::counter::Counter;
@@ -89,6 +90,7 @@ pub struct RepositoryGauges {
     pub index_bytes: u64,
     pub index_documents: u64,
     pub index_segments: u64,
+    pub history: HistoryTotals,
     /// Whether fetching and indexing wait for free disk space.
     pub indexing_paused: bool,
     /// Connections whose forge has not reported permissions for too long.
@@ -123,6 +125,9 @@ pub struct Metrics {
     index_bytes: Gauge,
     index_documents: Gauge,
     index_segments: Gauge,
+    history_bytes: Gauge,
+    history_commits: Gauge,
+    history_pending: Gauge,
     resident_bytes: Gauge,
 }
 
@@ -165,6 +170,9 @@ impl Metrics {
             index_bytes: Gauge::default(),
             index_documents: Gauge::default(),
             index_segments: Gauge::default(),
+            history_bytes: Gauge::default(),
+            history_commits: Gauge::default(),
+            history_pending: Gauge::default(),
             resident_bytes: Gauge::default(),
         };
         // Prometheus needs a sample of 0 to compute a rate, so that dashboards show the first
@@ -281,6 +289,18 @@ impl Metrics {
             self.index_segments.clone(),
         );
         to.register_with_unit(
+            "code_search_history",
+            "Bytes of the index of commits on disk",
+            Unit::Bytes,
+            self.history_bytes.clone(),
+        );
+        to.register("code_search_history_commits", "Indexed commits", self.history_commits.clone());
+        to.register(
+            "code_search_history_pending_repositories",
+            "Repositories with commits that are still to be indexed",
+            self.history_pending.clone(),
+        );
+        to.register_with_unit(
             "process_resident_memory",
             "Resident memory of the process",
             Unit::Bytes,
@@ -361,6 +381,9 @@ impl Metrics {
         set(&self.index_bytes, now.index_bytes);
         set(&self.index_documents, now.index_documents);
         set(&self.index_segments, now.index_segments);
+        set(&self.history_bytes, now.history.bytes);
+        set(&self.history_commits, now.history.commits);
+        set(&self.history_pending, now.history.pending);
         set(&self.resident_bytes, resident_bytes());
         let mut text = String::new();
         // Writing to a String cannot fail.
