@@ -28,6 +28,7 @@ mod forge_rounds;
 mod forges;
 mod github;
 mod hidden;
+mod history;
 mod http;
 mod line_ends;
 mod listeners;
