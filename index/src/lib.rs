@@ -56,4 +56,5 @@ pub use shard::{
     HistoryCut, HistoryGaps, HistoryUpdate, LastChange, MANIFEST_FILE, Maintenance, OmittedContent,
     OmittedFile, Shard, ShardSet, ShardStats, Snapshot, StoredCommits,
 };
+pub use shard::{CommitSource, RevisionSource};
 pub use ticket::{Ticket, TicketKind};

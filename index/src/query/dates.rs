@@ -111,7 +111,13 @@ fn parse_moment(text: &str, now: i64) -> Option<Moment> {
     parse_age(text).map(|age| Moment::Ago(now.saturating_sub(age))).or_else(|| parse_date(text))
 }
 
+/// Reads `2w`, or `2 weeks ago` as git and Sourcegraph write it.
 fn parse_age(text: &str) -> Option<i64> {
+    if let Some((count, unit)) = text.strip_suffix(" ago").and_then(|age| age.split_once(' ')) {
+        let units = ["hour", "day", "week", "month", "year"];
+        let unit = units.into_iter().find(|one| *one == unit.trim_end_matches('s'))?;
+        return parse_age(&format!("{count}{}", &unit[..1]));
+    }
     let unit = match text.chars().last()? {
         'h' => 3_600,
         'd' => DAY,

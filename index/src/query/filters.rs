@@ -8,6 +8,7 @@ use super::error::{Alert, AlertCode, ErrorCode, QueryError};
 use super::interpret::{Interpreter, Nesting};
 use super::lex::{Form, Term, is_predicate};
 use super::names::{NameMatch, is_glob};
+use super::past::{PastRevision, is_dated};
 use super::qualifiers::Qualifier;
 use super::regex::compile_source;
 use super::rewrite::without;
@@ -169,6 +170,19 @@ impl Interpreter<'_> {
     fn revisions(&mut self, text: &str, form: Form, term: &Term) -> Result<Node, QueryError> {
         if form == Form::Slashes || text.starts_with('^') || text.is_empty() {
             return Err(no_revision(term));
+        }
+        if is_dated(text) {
+            if PastRevision::parse(text, 0).is_none() {
+                let message = "`at.time(…)` takes a date such as `2026-01-31` or `2 weeks ago`, \
+                    and optionally a branch after a comma";
+                return Err(QueryError::new(
+                    ErrorCode::InvalidValue,
+                    term.position.clone(),
+                    message,
+                ));
+            }
+            let name = NameMatch::Exact(text.to_owned());
+            return Ok(self.written(Filter::Revision(name), &term.position));
         }
         let mut nodes = Vec::new();
         for name in text.split(':').filter(|name| !name.is_empty()) {
@@ -402,6 +416,6 @@ fn no_revision(term: &Term) -> QueryError {
     QueryError::new(
         ErrorCode::InvalidValue,
         term.position.clone(),
-        "a revision is the name of a branch or tag, or a glob with `*`",
+        "a revision is the name of a branch or tag, a glob with `*`, a commit or a date",
     )
 }

@@ -352,6 +352,7 @@ pub(super) fn is_predicate(value: &str) -> bool {
     value[word.len()..].starts_with('(')
         && (word == "has"
             || word == "contains"
+            || word == "at.time"
             || word.starts_with("has.")
             || word.starts_with("contains."))
 }

@@ -44,7 +44,7 @@ impl<'a> ParseOptions<'a> {
     }
 
     /// Returns [`Self::now`] in seconds since 1970, or 0 if it is earlier.
-    pub(super) fn now_seconds(&self) -> i64 {
+    pub(crate) fn now_seconds(&self) -> i64 {
         self.now
             .duration_since(UNIX_EPOCH)
             .map_or(0, |age| i64::try_from(age.as_secs()).unwrap_or(i64::MAX))

@@ -18,6 +18,7 @@ use super::left_out::{outdated_symbols, reasons, refuse_incomplete};
 use super::order::Order;
 use super::output::Output;
 use super::pace::Pace;
+use super::past::add_commits;
 use super::pin::{Pinned, not_open, pin};
 use super::question::Shortlist;
 use super::repositories::{count_repositories, unknown_attributes};
@@ -35,6 +36,7 @@ use super::workers::Workers;
 use crate::IndexError;
 use crate::query::tree::{Count as Wanted, QueryOptions, ResultType, Select};
 use crate::query::{About, ParseOptions, parse};
+use crate::shard::past::PastRevisions;
 use crate::shard::snapshot::Loaded;
 use crate::shard::{Shard, Snapshot, shard_number};
 
@@ -49,6 +51,7 @@ const DAMAGE_TRIES: u32 = 8;
 pub(crate) struct Searcher {
     pool: ThreadPool,
     turns: Turns,
+    pub(crate) past: PastRevisions,
 }
 
 /// Settings that follow from the query and the request.
@@ -105,7 +108,7 @@ impl Mode {
 }
 
 impl Searcher {
-    pub(crate) fn new(threads: usize) -> Result<Self, IndexError> {
+    pub(crate) fn new(threads: usize, past: PastRevisions) -> Result<Self, IndexError> {
         let pool = ThreadPoolBuilder::new()
             .num_threads(threads.max(1))
             .thread_name(|number| format!("search-{number}"))
@@ -113,7 +116,7 @@ impl Searcher {
             .map_err(|error| {
                 IndexError::io("cannot start threads for", "searches")(std::io::Error::other(error))
             })?;
-        Ok(Self { pool, turns: Turns::new(threads) })
+        Ok(Self { pool, turns: Turns::new(threads), past })
     }
 
     /// Answers a request from the open `shards`; `count` is the total number of shards, open or not. With an output,
@@ -158,7 +161,10 @@ impl Searcher {
         let mut query = compile_query(&request.query)?;
         query.weights = request.weights;
         let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());
-        let Pinned { shards, snapshots, cursor, closed } = pin(shards, count, request)?;
+        self.past.evict();
+        let mut pinned = pin(shards, count, request, &self.past)?;
+        let without_commits = add_commits(&self.past, &query, request, &mut pinned)?;
+        let Pinned { shards, snapshots, cursor, closed } = pinned;
         let mode = Mode::of(&query, request, &cursor);
         let beginning = || Cursor { window: 0, within: 0, ..cursor.clone() }.encode();
         let are_elsewhere = output.is_some_and(|output| output.pinned(&beginning(), &closed));
@@ -171,7 +177,7 @@ impl Searcher {
             shards.iter().any(|shard| shard.number() == number)
         };
         let missed = unindexed::missed(&query, request, &snapshots, is_searched);
-        skipped.extend(missed.skipped);
+        skipped.extend(missed.skipped.into_iter().chain(without_commits));
         // This precedes sorting, since the order depends on text that the caller may not see.
         let plan = if request.explain { query.plan_text() } else { String::new() };
         let workers = Workers::new(&self.pool, &self.turns, request.caller);

@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use super::budget::Stop;
 use super::candidates::{SegmentCandidates, unknown_revisions};
 use super::history;
+use super::past::{NOT_IN_HISTORY, NOT_INDEXED};
 use super::response::{Alert, SKIPPED_ITEMS, SearchError, SkipReason, Skipped};
 use super::running::Running;
 use crate::document::{OmitReason, RepositoryId};
 use crate::query::About;
+use crate::query::past::is_past;
 
 /// Returns an error if the search was cancelled, or if it lacks results although it must be complete.
 pub(super) fn refuse_incomplete(running: Running, skipped: &[Skipped]) -> Result<(), SearchError> {
@@ -59,12 +61,11 @@ pub(super) fn reasons(running: Running) -> Vec<Skipped> {
         About::Code | About::Any => unknown_revisions(query, snapshots, &request.visible),
         About::Tickets(_) => Vec::new(),
     };
-    if !unknown.is_empty() {
-        skip(
-            SkipReason::RevisionNotIndexed,
-            "no repository that you may see has this revision in the index".to_owned(),
-            unknown,
-        );
+    let (commits, names): (Vec<_>, Vec<_>) = unknown.into_iter().partition(|name| is_past(name));
+    for (message, unknown) in [(NOT_INDEXED, names), (NOT_IN_HISTORY, commits)] {
+        if !unknown.is_empty() {
+            skip(SkipReason::RevisionNotIndexed, message.to_owned(), unknown);
+        }
     }
     let states = snapshots.iter().flat_map(|snapshot| &snapshot.manifest.repositories);
     let mut damaged: Vec<String> = states

@@ -25,6 +25,7 @@ mod order;
 mod output;
 mod pace;
 mod parts;
+mod past;
 mod pin;
 mod question;
 mod rank;
@@ -59,6 +60,7 @@ pub use history::{FoundChange, FoundHunk, FoundLine};
 pub use key::RankKey;
 pub use output::{Output, Ranked};
 pub use parts::SearchedPart;
+pub use past::names_past_revision;
 pub use pin::is_cursor_of;
 pub use question::{Intent, intent};
 pub use response::{

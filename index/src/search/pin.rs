@@ -7,6 +7,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::compile::history_kind;
 use super::cursor::Cursor;
 use super::response::{SearchError, SearchRequest, SkipReason, Skipped};
+use crate::shard::past::PastRevisions;
 use crate::shard::{Shard, Snapshot};
 
 /// Shards in fixed states, and the position in the results to begin at.
@@ -24,6 +25,7 @@ pub(super) fn pin(
     open: &[Arc<Shard>],
     count: u32,
     request: &SearchRequest,
+    past: &PastRevisions,
 ) -> Result<Pinned, SearchError> {
     let is_asked = |number: u32| match &request.shards {
         Some(asked) => asked.contains(&number),
@@ -31,7 +33,7 @@ pub(super) fn pin(
     };
     let shards: Vec<_> = open.iter().filter(|shard| is_asked(shard.number())).cloned().collect();
     match &request.cursor {
-        Some(text) => at_cursor(&shards, text, request, count),
+        Some(text) => at_cursor(&shards, text, request, count, past),
         None => Ok(at_current_states(shards, count, request)),
     }
 }
@@ -69,15 +71,20 @@ fn at_cursor(
     text: &str,
     request: &SearchRequest,
     count: u32,
+    past: &PastRevisions,
 ) -> Result<Pinned, SearchError> {
     let cursor = Cursor::decode(text).ok_or(SearchError::BadCursor)?;
     if cursor.request != hash(request, count) {
         return Err(SearchError::BadCursor);
     }
-    let in_state = if is_of_history(request) { Shard::commit_view_in } else { Shard::snapshot_in };
+    let is_of_history = is_of_history(request);
     let found = cursor.shards.iter().map(|(number, state)| {
         let shard = shards.iter().find(|shard| shard.number() == *number)?;
-        Some((Arc::clone(shard), in_state(shard, *state)?))
+        let snapshot = match is_of_history {
+            true => shard.commit_view_in(*state),
+            false => shard.snapshot_in(*state).or_else(|| past.snapshot_in(*number, *state)),
+        };
+        Some((Arc::clone(shard), snapshot?))
     });
     let found: Option<Vec<_>> = found.collect();
     let (shards, snapshots) = found.ok_or(SearchError::ExpiredCursor)?.into_iter().unzip();

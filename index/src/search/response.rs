@@ -292,7 +292,8 @@ pub struct Match {
     pub description: String,
     /// Commit, in hexadecimal, of the first of `branches`; empty for a repository without branches.
     pub commit: String,
-    /// Indexed branches and tags that hold the document, sorted, the default branch first.
+    /// Indexed branches and tags that hold the document, sorted, the default branch first. A commit that is not
+    /// indexed precedes them, as its abbreviated id.
     pub branches: Vec<String>,
     /// File path; empty for [`MatchKind::Repository`].
     pub path: Vec<u8>,

@@ -24,6 +24,9 @@ use crate::query::tree::{ResultType, Select};
 use crate::shard::Snapshot;
 use crate::symbols::SymbolKind;
 
+/// Digits of a commit's id that stand for it among the branches of a result.
+const ABBREVIATED_COMMIT: usize = 12;
+
 #[derive(Clone, Copy)]
 pub(crate) struct Running<'a> {
     pub(crate) query: &'a Compiled,
@@ -208,11 +211,18 @@ impl<'a> Running<'a> {
             .map(|(name, _)| name.clone())
             .collect();
         let default = repository.default_branch.clone();
+        let is_past = |name: &str| segment.snapshot.is_past(id, name);
         branches.sort_by(|a, b| {
-            let other = |name: &String| Some(name) != default.as_ref();
+            let other = |name: &String| (!is_past(name), Some(name) != default.as_ref());
             (other(a), a).cmp(&(other(b), b))
         });
         let revision = branches.first().and_then(|name| state.revisions.get(name));
+        // A date or `main~3` may name another commit by the time the file is read.
+        for name in branches.iter_mut().filter(|name| is_past(name)) {
+            if let Some(revision) = state.revisions.get(name) {
+                *name = revision.commit.chars().take(ABBREVIATED_COMMIT).collect();
+            }
+        }
         let is_content = verified.count > 0 && self.query.options.result_type != ResultType::Path;
         Ok(Some(Match {
             kind: if is_content { MatchKind::Content } else { MatchKind::Path },

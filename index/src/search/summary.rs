@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::facets::{most_frequent, newest};
 use super::parts::{SearchedPart, uneven};
+use super::past::NOT_INDEXED;
 use super::response::{
     Alert, Count, Counts, Explain, FACET_VALUES, FacetValue, Facets, Relation, SKIPPED_ITEMS,
     STEPS, SearchResponse, SkipReason, Skipped, StepTime,
@@ -14,6 +15,7 @@ use super::response::{
 use super::unindexed::{ARCHIVED, archived_alert};
 use crate::document::OmitReason;
 use crate::query::AlertCode;
+use crate::query::past::is_past;
 
 /// What a search returns besides its results, in a form for other processes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -214,6 +216,11 @@ impl Together {
         if skipped.reason == SkipReason::RevisionNotIndexed {
             let Skipped { reason, message, items } = skipped;
             for item in items {
+                if message == NOT_INDEXED && is_past(&item) {
+                    let message = "a node of an earlier version cannot search this commit".into();
+                    unite(&mut self.skipped, Skipped { reason, message, items: vec![item] });
+                    continue;
+                }
                 let one = Skipped { reason, message: message.clone(), items: vec![item] };
                 match self.unknown.iter_mut().find(|(known, _)| *known == one) {
                     Some((_, times)) => *times += 1,

@@ -74,6 +74,7 @@ impl CommitViews {
         }
         let gap = |(id, state)| Some((*id, gap(state, commits.manifest.repositories.get(id))?));
         Snapshot {
+            past: Default::default(),
             manifest: Manifest { stamp: stamp(code, commits), ..code.manifest.clone() },
             segments,
             infos: code.infos.clone(),

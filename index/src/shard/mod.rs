@@ -18,6 +18,7 @@ mod maintain;
 pub(crate) mod manifest;
 mod merge;
 mod own_contents;
+pub(crate) mod past;
 mod set;
 pub(crate) mod snapshot;
 
@@ -45,6 +46,7 @@ use self::live::Live;
 pub use self::maintain::Maintenance;
 pub use self::manifest::MANIFEST as MANIFEST_FILE;
 use self::manifest::{Manifest, RepositoryState, RevisionState, SegmentEntry, sync_folder};
+pub use self::past::{CommitSource, RevisionSource};
 pub use self::set::ShardSet;
 pub(crate) use self::set::shard_number;
 pub use self::snapshot::Snapshot;

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Condvar, Mutex, RwLock};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::past::{PastRevisions, RevisionSource};
 use super::{Shard, count};
 use crate::IndexError;
 use crate::document::RepositoryId;
@@ -16,6 +17,7 @@ use crate::options::ShardOptions;
 use crate::search::{Output, SearchError, SearchRequest, SearchResponse, Searcher};
 
 const LOCK_FILE: &str = "lock";
+const TEMPORARY_FOLDER: &str = "temporary";
 
 /// The shards of a node. The hash of a repository's id determines its shard. Only the shards that the node holds are
 /// open.
@@ -63,16 +65,22 @@ impl ShardSet {
         options: ShardOptions,
         lock: FolderLock,
     ) -> Result<Self, IndexError> {
+        let past = PastRevisions::new(folder.join(TEMPORARY_FOLDER), &options)?;
         Ok(Self {
             folder: folder.to_owned(),
             count,
-            searcher: Searcher::new(options.threads)?,
+            searcher: Searcher::new(options.threads, past)?,
             options,
             open: RwLock::default(),
             changing: Mutex::default(),
             changed: Condvar::new(),
             _lock: lock,
         })
+    }
+
+    /// Lets `rev:` name commits that are not indexed. Only the first call has an effect.
+    pub fn read_revisions_from(&self, source: Box<dyn RevisionSource>) {
+        let _ = self.searcher.past.source.set(source);
     }
 
     /// Number of shards, open or not.

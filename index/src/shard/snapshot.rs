@@ -13,7 +13,7 @@ use super::manifest::{Manifest, SegmentEntry};
 use super::own_contents;
 use crate::IndexError;
 use crate::bits::Bits;
-use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo};
+use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
 use crate::segment::symbols::SymbolFile;
 use crate::segment::{Segment, View};
 
@@ -42,6 +42,8 @@ pub struct Snapshot {
     pub(crate) histories: Histories,
     /// For a search of the history, the repositories of which it is incomplete.
     pub(crate) gaps: Vec<(RepositoryId, Gap)>,
+    /// Revisions that were added for a search, and are not indexed.
+    pub(super) past: BTreeMap<RepositoryId, Vec<RevisionName>>,
 }
 
 pub(crate) struct Broken {
@@ -91,7 +93,8 @@ impl Snapshot {
             .collect();
         let is_part = |(_, info): &(&RepositoryId, &Arc<RepositoryInfo>)| info.part.is_some();
         let parts = infos.iter().filter(is_part).map(|(id, _)| *id).collect();
-        Ok((Self { manifest, segments, infos, parts, histories, gaps: Vec::new() }, broken))
+        let (gaps, past) = Default::default();
+        Ok((Self { manifest, segments, infos, parts, histories, gaps, past }, broken))
     }
 
     /// Number of the commit.
@@ -136,6 +139,10 @@ impl Snapshot {
         Ok(loaded.changes.get_or_init(|| changes))
     }
 
+    pub(crate) fn is_past(&self, id: RepositoryId, revision: &str) -> bool {
+        self.past.get(&id).is_some_and(|names| names.iter().any(|name| name == revision))
+    }
+
     pub(crate) fn segment(&self, id: u64) -> Option<&Loaded> {
         self.segments.iter().find(|loaded| loaded.entry.id == id)
     }
@@ -174,6 +181,19 @@ pub(crate) fn is_damage(error: &IndexError) -> bool {
 }
 
 impl Loaded {
+    /// Returns a segment without live documents.
+    pub(super) fn unused(entry: &SegmentEntry, segment: &Arc<Segment>) -> Self {
+        Self {
+            entry: entry.clone(),
+            segment: Arc::clone(segment),
+            live: Arc::default(),
+            alive: Arc::new(Bits::none(segment.meta.documents)),
+            symbols: None,
+            is_unchecked: false,
+            changes: Arc::default(),
+        }
+    }
+
     pub(crate) fn bytes(&self) -> u64 {
         self.entry.bytes + self.symbols.as_ref().map_or(0, |symbols| symbols.bytes())
     }

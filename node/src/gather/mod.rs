@@ -21,7 +21,8 @@ use aeterna_access::Caller;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{
     Cancel, Ending, Gather, Held, Output, Progress, Ranked, SearchError, SearchRequest,
-    SearchResponse, SkipReason, Skipped, Step, cursor_at, history_kind, page_of,
+    SearchResponse, SkipReason, Skipped, Step, cursor_at, history_kind, names_past_revision,
+    page_of,
 };
 use tokio::runtime::Handle;
 
@@ -144,7 +145,9 @@ pub fn search(
         calls: Vec::new(),
         away: Vec::new(),
         // Copies of shards have no history, so asking them early would only make the answer short.
-        slow_after: cluster.hedging().bound().filter(|_| history_kind(&request.query).is_none()),
+        slow_after: cluster.hedging().bound().filter(|_| {
+            history_kind(&request.query).is_none() && !names_past_revision(&request.query)
+        }),
         held_back: Vec::new(),
         held: request.require_complete.then(Held::default),
     };

@@ -44,7 +44,7 @@ impl ReadRequest {
             return Err(ManagerError::Archived { name: repository.name });
         }
         if repository.revisions.is_empty() {
-            return Err(unknown(&repository, wanted.unwrap_or("HEAD")));
+            return Err(unknown((&repository).into(), wanted.unwrap_or("HEAD")));
         }
         Ok(Self {
             mirror: inner.mirror_path(repository.id),
@@ -79,7 +79,7 @@ impl ReadRequest {
         };
         let objects = mirror.objects(cache_bytes)?;
         let revisions = Revisions {
-            repository: &self.repository,
+            repository: (&self.repository).into(),
             mirror: &mirror,
             objects: &objects,
             ancestries: &self.ancestries,

@@ -24,6 +24,7 @@ mod maintenance;
 mod mirrors;
 mod operations;
 mod parts;
+mod past;
 mod pauses;
 mod polling;
 mod query_cache;
@@ -134,6 +135,7 @@ impl RepoManager {
             catalog.join_cluster(cluster.cluster, cluster.shards, number_of).await?;
         }
         let inner = Arc::new(Inner::new(config, remotes, catalog, Arc::new(index)));
+        inner.index.read_revisions_from(Box::new(past::Mirrors(Arc::downgrade(&inner))));
         content_check::check_before_serving(&inner, inner.index.shards()).await?;
         match is_emptied {
             // Reconciling would delete the mirrors and the index to match the empty catalog.

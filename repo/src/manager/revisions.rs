@@ -53,8 +53,24 @@ pub(super) struct Resolved {
     pub(super) commit: ObjectId,
 }
 
+/// The indexed revisions of a repository, according to the catalog or the index.
+#[derive(Clone, Copy)]
+pub(super) struct Indexed<'r> {
+    pub(super) id: RepositoryId,
+    pub(super) name: &'r str,
+    pub(super) default_branch: Option<&'r str>,
+    pub(super) revisions: &'r [Revision],
+}
+
+impl<'r> From<&'r Repository> for Indexed<'r> {
+    fn from(repository: &'r Repository) -> Self {
+        let Repository { id, name, default_branch, revisions, .. } = repository;
+        Self { id: *id, name, default_branch: default_branch.as_deref(), revisions }
+    }
+}
+
 pub(super) struct Revisions<'r> {
-    pub(super) repository: &'r Repository,
+    pub(super) repository: Indexed<'r>,
     pub(super) mirror: &'r Mirror,
     pub(super) objects: &'r ObjectDb,
     pub(super) ancestries: &'r Ancestries,
@@ -91,7 +107,7 @@ impl Revisions<'_> {
     pub(super) fn readable(&self, commits: Vec<ObjectId>) -> Result<Vec<ObjectId>, ManagerError> {
         let tips = self.repository.revisions.iter().map(commit_of);
         let tips: Vec<ObjectId> = tips.collect::<Result<_, _>>()?;
-        let pending = || ManagerError::HistoryPending { name: self.repository.name.clone() };
+        let pending = || ManagerError::HistoryPending { name: self.repository.name.to_owned() };
         let until = Instant::now() + ANCESTRY_DEADLINE;
         let mut readable = Vec::new();
         if !commits.is_empty() {
@@ -116,7 +132,7 @@ impl Revisions<'_> {
     /// A mirror from cold storage may be older than the index until its next fetch.
     fn check_restored(&self, indexed: &[ObjectId]) -> Result<(), ManagerError> {
         if self.is_cluster && !indexed.iter().all(|commit| self.objects.has(commit)) {
-            return Err(ManagerError::MirrorPending { name: self.repository.name.clone() });
+            return Err(ManagerError::MirrorPending { name: self.repository.name.to_owned() });
         }
         Ok(())
     }
@@ -155,11 +171,11 @@ impl Revisions<'_> {
 }
 
 /// Finds an indexed revision by its name or commit id.
-fn indexed<'r>(repository: &'r Repository, name: &str) -> Option<&'r Revision> {
-    let revisions = &repository.revisions;
+fn indexed<'r>(repository: Indexed<'r>, name: &str) -> Option<&'r Revision> {
+    let revisions = repository.revisions;
     let named = |name: &str| revisions.iter().find(|revision| revision.name == name);
     if name == "HEAD" {
-        return repository.default_branch.as_deref().map_or(revisions.first(), named);
+        return repository.default_branch.map_or(revisions.first(), named);
     }
     named(name).or_else(|| {
         let lower = Some(name.to_ascii_lowercase()).filter(|_| name.len() >= MIN_ABBREVIATION)?;
@@ -202,15 +218,15 @@ fn ancestor(
     Ok(node(trees, commit)?.map(|_| commit))
 }
 
-pub(super) fn unknown(repository: &Repository, wanted: &str) -> ManagerError {
-    let revisions = &repository.revisions;
+pub(super) fn unknown(repository: Indexed<'_>, wanted: &str) -> ManagerError {
+    let revisions = repository.revisions;
     let mut names: Vec<&str> =
         revisions.iter().take(MAX_NAMES_IN_ERROR).map(|revision| revision.name.as_str()).collect();
     if revisions.len() > MAX_NAMES_IN_ERROR {
         names.push("…");
     }
     ManagerError::RevisionNotIndexed {
-        repository: repository.name.clone(),
+        repository: repository.name.to_owned(),
         revision: shortened(wanted),
         indexed: if names.is_empty() { "none".to_owned() } else { names.join(", ") },
     }

@@ -1,0 +1,56 @@
+//! Reads values of `rev:` that name a commit in the history: an id, an ancestor such as `v1.2~3`, or a date.
+
+use std::ops::RangeInclusive;
+
+use super::dates::parse_range;
+
+/// Lengths of a commit id in hexadecimal digits, abbreviated or not.
+const ID_DIGITS: RangeInclusive<usize> = 7..=64;
+const AT_TIME: &str = "at.time(";
+const DAY_LENGTH: usize = "2026-01-31".len();
+
+/// A commit that need not be indexed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PastRevision {
+    /// A branch, tag or commit id, followed by any number of `~N` and `^N`.
+    pub start: String,
+    /// If set, the commit is the nearest one along the first parents of `start` that was committed before this second.
+    pub before: Option<i64>,
+}
+
+impl PastRevision {
+    /// Returns `None` for an `at.time(…)` without a valid date. Ages count from `now`, in seconds since 1970.
+    pub(crate) fn parse(name: &str, now: i64) -> Option<Self> {
+        let Some(call) = name.strip_prefix(AT_TIME) else {
+            let before = end_of_day(name);
+            let start = if before.is_some() { "HEAD" } else { name };
+            return Some(Self { start: start.to_owned(), before });
+        };
+        let arguments = call.strip_suffix(')')?;
+        let (time, start) = arguments.split_once(',').unwrap_or((arguments, "HEAD"));
+        let time = time.trim().trim_matches(['"', '\'']);
+        let before = end_of(time, now)?;
+        Some(Self { start: start.trim().to_owned(), before: Some(before) })
+    }
+}
+
+/// Returns whether a value of `rev:` has the form of a commit id, an ancestor or a date.
+pub(crate) fn is_past(name: &str) -> bool {
+    let is_id = ID_DIGITS.contains(&name.len()) && name.bytes().all(|c| c.is_ascii_hexdigit());
+    is_id || name.contains(['~', '^']) || is_dated(name)
+}
+
+pub(super) fn is_dated(name: &str) -> bool {
+    name.starts_with(AT_TIME) || end_of_day(name).is_some()
+}
+
+/// Reads a day, or a second of it. Years and months are too common as names of tags.
+fn end_of_day(text: &str) -> Option<i64> {
+    end_of(text, 0).filter(|_| text.len() >= DAY_LENGTH && !text.contains(' '))
+}
+
+/// Returns the first second after a date.
+fn end_of(text: &str, now: i64) -> Option<i64> {
+    parse_range(&format!("..{text}"), now)?.to
+}

@@ -1,0 +1,247 @@
+//! Finds the commits that `rev:` names and that are not indexed, and adds them to the snapshots of a search.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Instant;
+
+use super::compile::{Compiled, CompiledFilter, Linguist};
+use super::pin::Pinned;
+use super::response::{SKIPPED_ITEMS, SearchRequest, SkipReason, Skipped};
+use super::unindexed::may_match;
+use crate::IndexError;
+use crate::document::RepositoryInfo;
+use crate::query::past::is_past;
+use crate::query::tree::{Filter, Node};
+use crate::query::{About, NameMatch, ParseOptions, PastRevision, parse};
+use crate::shard::Snapshot;
+use crate::shard::manifest::RepositoryState;
+use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, PastRevisions, Refusal, Wanted};
+
+/// Maximum number of repositories in which a node looks for a commit.
+const MAX_LOOKUPS: usize = 2_000;
+/// Maximum number of commits that a node searches at once, and of repositories in which it looks for a tag.
+const MAX_COMMITS: usize = 64;
+const PENDING: &str = "the files of this commit are still being read in these repositories; ask \
+    again to continue, or raise `timeout:`";
+
+/// The message for a name that no repository has. Nodes of earlier versions use it for commits too.
+pub(super) const NOT_INDEXED: &str =
+    "no repository that you may see has this revision in the index";
+pub(super) const NOT_IN_HISTORY: &str =
+    "this commit was not found in the history of an indexed branch or tag that you may see";
+
+/// Returns whether a query has a `rev:` with a commit id, an ancestor or a date. Only a node with the repository's
+/// history can answer it.
+pub fn names_past_revision(query: &str) -> bool {
+    fn has_one(node: &Node) -> bool {
+        match node {
+            Node::And(children) | Node::Or(children) => children.iter().any(has_one),
+            Node::Not(child) => has_one(child),
+            Node::Filter(Filter::Revision(NameMatch::Exact(name))) => is_past(name),
+            Node::All | Node::Nothing | Node::Pattern(_) | Node::Filter(_) => false,
+        }
+    }
+    let parsed = || parse(query, &ParseOptions::new(&Linguist));
+    query.contains(':') && parsed().is_ok_and(|query| has_one(&query.root))
+}
+
+/// A repository that may have results, with the place of its snapshot.
+type Selected<'a> = (usize, &'a Snapshot, &'a RepositoryState);
+
+/// Adds the commits to the snapshots, and returns the reasons why some are missing. The snapshots of a cursor have
+/// their commits already.
+pub(super) fn add_commits(
+    past: &PastRevisions,
+    query: &Compiled,
+    request: &SearchRequest,
+    pinned: &mut Pinned,
+) -> Result<Vec<Skipped>, IndexError> {
+    let time = query.options.timeout.unwrap_or(request.limits.deadline);
+    // A quarter of the time is left for searching.
+    let until = Instant::now() + time.min(request.limits.deadline) / 4 * 3;
+    let allowance = Allowance::new(until, request.cancel.clone());
+    let mut lookup = Lookup { past, query, allowance: &allowance, gaps: Gaps::default() };
+    let wanted = lookup.commits(request, &pinned.snapshots);
+    let mut gaps = lookup.gaps;
+    for (place, wanted) in wanted {
+        if request.cursor.is_some() {
+            let message = "the pages before were without this commit of these repositories";
+            for one in &wanted {
+                gaps.add(SkipReason::IndexStale, message.to_owned(), &one.repository.name);
+            }
+            continue;
+        }
+        let shard = pinned.shards[place].number();
+        let with_symbols = query.asks_for_definitions();
+        let refuse = &mut |repository: &RepositoryInfo, why| gaps.refuse(repository, why);
+        let base = (shard, &*pinned.snapshots[place]);
+        let snapshot = past.extend(base, &wanted, (&allowance, with_symbols), refuse)?;
+        pinned.cursor.shards[place] = (shard, snapshot.state());
+        pinned.snapshots[place] = snapshot;
+    }
+    Ok(gaps.0)
+}
+
+struct Lookup<'a> {
+    past: &'a PastRevisions,
+    query: &'a Compiled,
+    allowance: &'a Allowance,
+    gaps: Gaps,
+}
+
+impl Lookup<'_> {
+    /// Returns the commits by the place of their snapshot.
+    fn commits(
+        &mut self,
+        request: &SearchRequest,
+        snapshots: &[Arc<Snapshot>],
+    ) -> BTreeMap<usize, Vec<Wanted>> {
+        let mut names = names(self.query);
+        let mut all: BTreeMap<usize, Vec<Wanted>> = BTreeMap::new();
+        if names.is_empty() {
+            return all;
+        }
+        let selected = selected(self.query, request, snapshots);
+        // A name that is indexed in one of the repositories means only what is indexed.
+        names.retain(|name| {
+            let is_indexed = |(_, snapshot, state): &Selected| {
+                state.revisions.contains_key(*name) && !snapshot.is_past(state.info.id, name)
+            };
+            (is_past(name) || selected.len() <= MAX_COMMITS) && !selected.iter().any(is_indexed)
+        });
+        if names.is_empty() {
+            return all;
+        }
+        if selected.len() > MAX_LOOKUPS {
+            let message = format!(
+                "a commit is looked for in at most {MAX_LOOKUPS} repositories; select fewer with `repo:`"
+            );
+            return self.refuse(message, &names);
+        }
+        let mut count = 0;
+        for one in selected {
+            let Some(wanted) = self.resolve(one, &names) else { continue };
+            count += wanted.commits.len();
+            if count > MAX_COMMITS {
+                let message = format!(
+                    "at most {MAX_COMMITS} commits that are not indexed are searched at once; \
+                     select fewer repositories with `repo:`"
+                );
+                return self.refuse(message, &names);
+            }
+            all.entry(one.0).or_default().push(wanted);
+        }
+        if count > 0 && self.query.asks_for_changes() {
+            let message = "`author:` and dates of changes apply only to indexed revisions; leave \
+                them out, or search the history with `type:diff`";
+            return self.refuse(message.to_owned(), &names);
+        }
+        all
+    }
+
+    fn refuse(&mut self, message: String, names: &BTreeSet<&str>) -> BTreeMap<usize, Vec<Wanted>> {
+        names.iter().for_each(|name| self.gaps.add(SkipReason::MatchLimit, message.clone(), name));
+        BTreeMap::new()
+    }
+
+    /// Looks for the names in one repository. Returns `None` if it has none of them.
+    fn resolve(
+        &mut self,
+        (_, snapshot, state): Selected,
+        names: &BTreeSet<&str>,
+    ) -> Option<Wanted> {
+        let (id, revisions) = (state.info.id, self.past.source.get()?);
+        let names: Vec<&str> =
+            names.iter().copied().filter(|name| !snapshot.is_past(id, name)).collect();
+        let indexed = state.revisions.iter().filter(|(name, _)| !snapshot.is_past(id, name));
+        let indexed = indexed.map(|(name, revision)| (name.clone(), revision.commit.clone()));
+        let repository = Arc::clone(snapshot.infos.get(&id).filter(|_| !names.is_empty())?);
+        let (now, stop) = (ParseOptions::new(&Linguist).now_seconds(), || self.allowance.is_late());
+        let look_up = || {
+            if stop() {
+                return Err(String::new());
+            }
+            let source = revisions.open(&state.info, indexed.collect())?;
+            let mut commits = BTreeMap::new();
+            for name in &names {
+                if let Some(wanted) = PastRevision::parse(name, now)
+                    && let Some(commit) = source.resolve(&wanted, &stop)?
+                {
+                    commits.insert((*name).to_owned(), commit);
+                }
+            }
+            Ok(Wanted { repository, source, commits })
+        };
+        match look_up() {
+            Ok(wanted) => Some(wanted).filter(|wanted| !wanted.commits.is_empty()),
+            // Another node may have indexed this name. If none has, the answer reports it as not indexed.
+            Err(_) if !names.iter().any(|name| is_past(name)) => None,
+            Err(why) => {
+                self.gaps.refuse(&state.info, self.allowance.refusal(|| why));
+                None
+            }
+        }
+    }
+}
+
+/// Returns the values of `rev:` that may name a commit. A plain name may be a tag that is not indexed, but is looked
+/// for only with `repo:`, as most searches with one are for branches.
+fn names(query: &Compiled) -> BTreeSet<&str> {
+    let has_repository =
+        query.filters.iter().any(|one| matches!(one, CompiledFilter::Repository(_)));
+    let is_of_code = query.about == About::Code && query.history.is_none();
+    let names = query.filters.iter().filter_map(|filter| match filter {
+        CompiledFilter::Revision(_, name) if is_of_code => Some(name.as_str()),
+        _ => None,
+    });
+    let is_plain = |name: &str| name != "HEAD" && !name.contains(['*', '?', '{']);
+    names.filter(|name| is_past(name) || has_repository && is_plain(name)).collect()
+}
+
+fn selected<'a>(
+    query: &Compiled,
+    request: &SearchRequest,
+    snapshots: &'a [Arc<Snapshot>],
+) -> Vec<Selected<'a>> {
+    let all = snapshots.iter().enumerate().flat_map(|(place, snapshot)| {
+        snapshot.manifest.repositories.values().map(move |state| (place, &**snapshot, state))
+    });
+    let is_selected = |(.., state): &Selected| {
+        request.visible.contains(&state.info.id)
+            && !state.revisions.is_empty()
+            && may_match(query, &query.expr, (&state.info, &state.texts)) != Some(false)
+    };
+    all.filter(is_selected).collect()
+}
+
+#[derive(Default)]
+struct Gaps(Vec<Skipped>);
+
+impl Gaps {
+    fn add(&mut self, reason: SkipReason, message: String, item: &str) {
+        match self.0.iter_mut().find(|known| known.message == message) {
+            Some(known) if known.items.len() >= SKIPPED_ITEMS => {}
+            Some(known) => known.items.push(item.to_owned()),
+            None => self.0.push(Skipped { reason, message, items: vec![item.to_owned()] }),
+        }
+    }
+
+    fn refuse(&mut self, repository: &RepositoryInfo, why: Refusal) {
+        let (reason, message) = match why {
+            Refusal::Late => (SkipReason::ShardTimeout, PENDING.to_owned()),
+            Refusal::TooLarge => (
+                SkipReason::MatchLimit,
+                format!(
+                    "more than {} MiB of the files at this commit are in no indexed revision; \
+                     select fewer repositories, or index a tag near the commit",
+                    MAX_SEARCH_BYTES >> 20
+                ),
+            ),
+            Refusal::Unreadable(why) => (
+                SkipReason::ShardUnavailable,
+                format!("this commit cannot be searched in these repositories: {why}"),
+            ),
+        };
+        self.add(reason, message, &repository.name);
+    }
+}

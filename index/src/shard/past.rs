@@ -1,0 +1,440 @@
+//! Adds revisions that are not indexed to a copy of a snapshot.
+//!
+//! Such a revision shares its unchanged files with the indexed ones. The others go into temporary segments, which are
+//! cached for the repository and reused for its other commits. Their files are removed as soon as they are mapped, so
+//! nothing of them is uploaded or outlives the process.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fs;
+use std::io::ErrorKind;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use roaring::RoaringBitmap;
+use uuid::Uuid;
+
+use super::apply::Changes;
+use super::live::Live;
+use super::manifest::{RevisionState, SegmentEntry};
+use super::snapshot::{Loaded, Snapshot};
+use super::{now_ms, shard_number};
+use crate::IndexError;
+use crate::document::{
+    ContentSource, FileEntry, RepositoryId, RepositoryInfo, RevisionChange, RevisionName,
+};
+use crate::options::{ProgressSink, ShardOptions};
+use crate::query::PastRevision;
+use crate::search::Cancel;
+use crate::segment::Segment;
+use crate::segment::build::{Builder, Built, NewDocument};
+use crate::segment::file::discard;
+use crate::segment::read_symbols::{KnownSymbols, SymbolReader};
+use crate::segment::source::Source;
+use crate::segment::symbols::SymbolFile;
+
+/// Maximum content of the temporary segments of one search.
+pub(crate) const MAX_SEARCH_BYTES: u64 = 1 << 30;
+const MAX_CACHED_BYTES: u64 = 2 * MAX_SEARCH_BYTES;
+const MAX_CACHED_SEGMENTS: usize = 1_024;
+const MAX_CACHED_SNAPSHOTS: usize = 256;
+/// Time after which an unused segment or snapshot is dropped. Cursors expire with their snapshots.
+const MAX_IDLE: Duration = Duration::from_secs(600);
+/// Files per segment. A search that runs out of time leaves its finished segments to the next one.
+const SEGMENT_FILES: usize = 1_024;
+/// Segments of shards have lower numbers.
+const FIRST_ID: u64 = 1 << 62;
+const BUILD_LOCKS: usize = 16;
+
+/// Gives searches access to commits that are not indexed. Errors are shown to the caller of the search.
+pub trait RevisionSource: Send + Sync {
+    /// Opens a repository, given the commits of its indexed revisions.
+    ///
+    /// # Errors
+    /// When its history cannot be read on this node.
+    fn open(
+        &self,
+        repository: &RepositoryInfo,
+        indexed: BTreeMap<RevisionName, String>,
+    ) -> Result<Box<dyn CommitSource>, String>;
+}
+
+/// The commits of one repository. Its methods fail when `stop` returns true.
+pub trait CommitSource {
+    /// Returns the id of a commit in hex, or `None` if no commit that may be read has this name.
+    ///
+    /// # Errors
+    /// When the name is ambiguous, or the history cannot be read.
+    fn resolve(
+        &self,
+        wanted: &PastRevision,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Option<String>, String>;
+
+    /// Lists every file of a commit.
+    ///
+    /// # Errors
+    /// When the commit cannot be read.
+    fn list(&self, commit: &str, stop: &dyn Fn() -> bool) -> Result<Vec<FileEntry>, String>;
+
+    /// Returns the source of the files' contents.
+    fn contents(&self) -> Box<dyn ContentSource + '_>;
+}
+
+/// The commits of one repository that a search asks for.
+pub(crate) struct Wanted {
+    pub(crate) repository: Arc<RepositoryInfo>,
+    pub(crate) source: Box<dyn CommitSource>,
+    /// Commits by their names in the query.
+    pub(crate) commits: BTreeMap<RevisionName, String>,
+}
+
+/// Reason why the commits of a repository were not added.
+pub(crate) enum Refusal {
+    Late,
+    TooLarge,
+    Unreadable(String),
+}
+
+/// Limits of one search for reading commits.
+pub(crate) struct Allowance {
+    until: Instant,
+    cancel: Cancel,
+    /// Content of the finished segments that the search uses.
+    used: AtomicU64,
+    /// Content of the segment that is being built.
+    building: AtomicU64,
+}
+
+impl Allowance {
+    pub(crate) fn new(until: Instant, cancel: Cancel) -> Self {
+        Self { until, cancel, used: AtomicU64::new(0), building: AtomicU64::new(0) }
+    }
+
+    pub(crate) fn is_late(&self) -> bool {
+        self.cancel.is_cancelled() || Instant::now() >= self.until
+    }
+
+    fn is_exceeded(&self) -> bool {
+        self.used.load(Ordering::Relaxed) + self.building.load(Ordering::Relaxed) > MAX_SEARCH_BYTES
+    }
+
+    /// Explains a failure, which may be the effect of a limit.
+    pub(crate) fn refusal(&self, otherwise: impl FnOnce() -> String) -> Refusal {
+        match (self.is_exceeded(), self.is_late()) {
+            (true, _) => Refusal::TooLarge,
+            (false, true) => Refusal::Late,
+            (false, false) => Refusal::Unreadable(otherwise()),
+        }
+    }
+
+    fn failure(&self, error: &IndexError) -> Refusal {
+        self.refusal(|| {
+            tracing::error!(%error, "cannot index a commit for a search");
+            "its files cannot be indexed; the server's log has the cause".to_owned()
+        })
+    }
+}
+
+impl ProgressSink for Allowance {
+    fn progress(&self, _: u64, _: u64, bytes_done: u64) {
+        self.building.store(bytes_done, Ordering::Relaxed);
+    }
+
+    fn cancelled(&self) -> bool {
+        self.is_late() || self.is_exceeded()
+    }
+}
+
+struct Temporary {
+    repository: RepositoryId,
+    entry: SegmentEntry,
+    segment: Arc<Segment>,
+    symbols: OnceLock<Arc<SymbolFile>>,
+}
+
+/// Everything that a snapshot with past revisions depends on.
+#[derive(PartialEq)]
+struct Key {
+    shard: u32,
+    base: u64,
+    with_symbols: bool,
+    commits: Vec<(RepositoryId, BTreeMap<RevisionName, String>)>,
+}
+
+/// Both lists have the time of the last use, and the least recently used entry first.
+#[derive(Default)]
+struct Cache {
+    segments: VecDeque<(Instant, Arc<Temporary>)>,
+    snapshots: VecDeque<(Instant, Key, Arc<Snapshot>)>,
+}
+
+impl Cache {
+    fn evict(&mut self) {
+        let sizes = self.segments.iter().map(|(_, one)| one.entry.content_bytes);
+        let mut bytes: u64 = sizes.sum();
+        while let Some((used, oldest)) = self.segments.front()
+            && (bytes > MAX_CACHED_BYTES
+                || self.segments.len() > MAX_CACHED_SEGMENTS
+                || used.elapsed() > MAX_IDLE)
+        {
+            bytes -= oldest.entry.content_bytes;
+            self.snapshots.retain(|(.., snapshot)| snapshot.segment(oldest.entry.id).is_none());
+            self.segments.pop_front();
+        }
+        while let Some((used, ..)) = self.snapshots.front()
+            && (self.snapshots.len() > MAX_CACHED_SNAPSHOTS || used.elapsed() > MAX_IDLE)
+        {
+            self.snapshots.pop_front();
+        }
+    }
+
+    /// Adds a snapshot, and marks its temporary segments as used.
+    fn keep(&mut self, key: Key, snapshot: Arc<Snapshot>) {
+        let now = Instant::now();
+        for (used, one) in &mut self.segments {
+            if snapshot.segment(one.entry.id).is_some() {
+                *used = now;
+            }
+        }
+        self.segments.make_contiguous().sort_by_key(|(used, _)| *used);
+        self.snapshots.push_back((now, key, snapshot));
+        self.evict();
+    }
+
+    fn reuse(&mut self, wanted: &Key) -> Option<Arc<Snapshot>> {
+        let at = self.snapshots.iter().position(|(_, key, _)| key == wanted)?;
+        let (_, key, snapshot) = self.snapshots.remove(at)?;
+        self.keep(key, Arc::clone(&snapshot));
+        Some(snapshot)
+    }
+}
+
+/// The temporary segments of a node, and the snapshots that use them.
+pub(crate) struct PastRevisions {
+    pub(crate) source: OnceLock<Box<dyn RevisionSource>>,
+    folder: PathBuf,
+    options: ShardOptions,
+    next_id: AtomicU64,
+    cache: Mutex<Cache>,
+    /// One is held while the segments of a repository are built, so that concurrent searches share them.
+    building: [Mutex<()>; BUILD_LOCKS],
+}
+
+impl PastRevisions {
+    /// Removes the files that a crash has left in the folder.
+    pub(super) fn new(folder: PathBuf, options: &ShardOptions) -> Result<Self, IndexError> {
+        if let Err(error) = fs::remove_dir_all(&folder)
+            && error.kind() != ErrorKind::NotFound
+        {
+            return Err(IndexError::io("cannot remove", folder)(error));
+        }
+        Ok(Self {
+            source: OnceLock::new(),
+            folder,
+            // A search waits for these threads.
+            options: ShardOptions { nice: 0, ..options.clone() },
+            next_id: AtomicU64::new(FIRST_ID),
+            cache: Mutex::default(),
+            building: Default::default(),
+        })
+    }
+
+    /// Drops what has not been used for [`MAX_IDLE`].
+    pub(crate) fn evict(&self) {
+        self.cache.lock().evict();
+    }
+
+    /// Returns the snapshot of a cursor. This is no use of it, or a cursor could keep a commit searchable for ever after
+    /// a forced push.
+    pub(crate) fn snapshot_in(&self, shard: u32, state: u64) -> Option<Arc<Snapshot>> {
+        let cache = self.cache.lock();
+        let mut all = cache.snapshots.iter();
+        let found = all.find(|(_, key, snapshot)| key.shard == shard && snapshot.state() == state);
+        found.map(|(.., snapshot)| Arc::clone(snapshot))
+    }
+
+    /// Returns a snapshot that also has the wanted commits as revisions, except for those passed to `refuse`.
+    pub(crate) fn extend(
+        &self,
+        (shard, base): (u32, &Snapshot),
+        wanted: &[Wanted],
+        (allowance, with_symbols): (&Allowance, bool),
+        refuse: &mut dyn FnMut(&RepositoryInfo, Refusal),
+    ) -> Result<Arc<Snapshot>, IndexError> {
+        let commits = wanted.iter().map(|one| (one.repository.id, one.commits.clone())).collect();
+        let mut key = Key { shard, base: base.state(), with_symbols, commits };
+        if let Some(known) = self.cache.lock().reuse(&key) {
+            return Ok(known);
+        }
+        // This reads no file, as all of them are open in `base`.
+        let (mut snapshot, _) = Snapshot::open(&self.folder, base.manifest.clone(), Some(base))?;
+        snapshot.manifest.stamp = Uuid::new_v4().as_u64_pair().0;
+        for one in wanted {
+            if let Err(refusal) = self.add(&mut snapshot, one, allowance, with_symbols) {
+                key.commits.retain(|(id, _)| *id != one.repository.id);
+                refuse(&one.repository, refusal);
+            }
+            snapshot.segments.retain(|one| one.entry.id < FIRST_ID || !one.alive.is_empty());
+        }
+        let snapshot = Arc::new(snapshot);
+        self.cache.lock().keep(key, Arc::clone(&snapshot));
+        Ok(snapshot)
+    }
+
+    /// Adds the commits of one repository. If that fails, the snapshot only gains segments without live documents.
+    fn add(
+        &self,
+        snapshot: &mut Snapshot,
+        wanted: &Wanted,
+        allowance: &Allowance,
+        with_symbols: bool,
+    ) -> Result<(), Refusal> {
+        let id = wanted.repository.id;
+        let failed = |error: IndexError| allowance.failure(&error);
+        let listings = listings(wanted, allowance)?;
+        let lock = &self.building[shard_number(id, BUILD_LOCKS as u32) as usize];
+        let _building = lock.try_lock_until(allowance.until).ok_or(Refusal::Late)?;
+        let cache = self.cache.lock();
+        let of_repository = cache.segments.iter().filter(|(_, one)| one.repository == id);
+        let mut temporary: Vec<_> = of_repository.map(|(_, one)| Arc::clone(one)).collect();
+        drop(cache);
+        let unused = |one: &Arc<Temporary>| Loaded::unused(&one.entry, &one.segment);
+        snapshot.segments.extend(temporary.iter().map(unused));
+
+        let Changes { mut live, mut missing, .. } =
+            Changes::plan(snapshot, id, &listings, self.options.content_limit()).map_err(failed)?;
+        temporary.retain(|one| live.contains_key(&one.entry.id));
+        let reused = temporary.iter().map(|one| one.entry.content_bytes).sum();
+        allowance.used.fetch_add(reused, Ordering::Relaxed);
+        missing.sort_unstable_by(|(a, _), (b, _)| a.path.cmp(&b.path));
+        for files in missing.chunks(SEGMENT_FILES) {
+            for (one, its_live) in self.build(wanted, files, allowance).map_err(failed)? {
+                snapshot.segments.push(unused(&one));
+                live.insert(one.entry.id, its_live);
+                temporary.push(one);
+            }
+        }
+        // Other searches leave out cached symbols, so that their ranking does not depend on earlier searches.
+        let mut symbols = BTreeMap::new();
+        for one in temporary.iter().filter(|_| with_symbols) {
+            symbols.insert(one.entry.id, self.symbols(one, allowance).map_err(failed)?);
+        }
+
+        for loaded in &mut snapshot.segments {
+            if let Some(live) = live.remove(&loaded.entry.id) {
+                loaded.alive = Arc::new(live.union(loaded.segment.meta.documents));
+                loaded.live = Arc::new(live);
+            }
+            if let Some(symbols) = symbols.remove(&loaded.entry.id) {
+                loaded.symbols = Some(symbols);
+            }
+        }
+        if let Some(state) = snapshot.manifest.repositories.get_mut(&id) {
+            for (name, commit) in &wanted.commits {
+                let revision = RevisionState { commit: commit.clone(), indexed_at: now_ms() };
+                state.revisions.insert(name.clone(), revision);
+            }
+        }
+        snapshot.past.insert(id, wanted.commits.keys().cloned().collect());
+        Ok(())
+    }
+
+    /// Builds and caches segments of files, each given with the revisions that hold it.
+    fn build(
+        &self,
+        wanted: &Wanted,
+        files: &[(FileEntry, Vec<RevisionName>)],
+        allowance: &Allowance,
+    ) -> Result<Vec<(Arc<Temporary>, Live)>, IndexError> {
+        let (folder, repository) = (&self.folder, wanted.repository.id);
+        if allowance.cancelled() {
+            return Err(IndexError::Cancelled);
+        }
+        fs::create_dir_all(folder).map_err(IndexError::io("cannot create", folder))?;
+        let document =
+            |entry: &FileEntry| NewDocument { repository, entry: entry.clone(), known: None };
+        let documents: Vec<_> = files.iter().map(|(entry, _)| document(entry)).collect();
+        let contents = wanted.source.contents();
+        let builder = Builder {
+            folder,
+            options: &self.options,
+            source: Source::Repository(&*contents),
+            progress: allowance,
+            repository: &wanted.repository.name,
+            next_id: &self.next_id,
+            own_contents: true,
+        };
+        let built = builder.build(&documents)?;
+        let opened: Result<Vec<_>, _> = built.iter().map(|one| Segment::open(&one.path)).collect();
+        built.iter().for_each(|one| discard(&one.path));
+        allowance.building.store(0, Ordering::Relaxed);
+        let mut cache = self.cache.lock();
+        let mut all = Vec::new();
+        for (built, segment) in built.iter().zip(opened?) {
+            allowance.used.fetch_add(built.content_bytes, Ordering::Relaxed);
+            let mut sets: BTreeMap<&str, RoaringBitmap> = BTreeMap::new();
+            for (number, file) in (0..).zip(&built.order) {
+                for name in &files[*file as usize].1 {
+                    sets.entry(name).or_default().insert(number);
+                }
+            }
+            let mut live = Live::default();
+            sets.into_iter().for_each(|(name, set)| live.set(repository, name, set));
+            let (entry, segment) = (entry_of(built), Arc::new(segment));
+            let one = Arc::new(Temporary { repository, entry, segment, symbols: OnceLock::new() });
+            cache.segments.push_back((Instant::now(), Arc::clone(&one)));
+            all.push((one, live));
+        }
+        cache.evict();
+        Ok(all)
+    }
+
+    fn symbols(
+        &self,
+        of: &Temporary,
+        allowance: &Allowance,
+    ) -> Result<Arc<SymbolFile>, IndexError> {
+        if let Some(known) = of.symbols.get() {
+            return Ok(Arc::clone(known));
+        }
+        let path = self.folder.join(format!("{}.symbols", of.entry.id));
+        let reader = SymbolReader {
+            view: of.segment.view()?,
+            known: &KnownSymbols::new(),
+            options: &self.options,
+            cancelled: &|| allowance.is_late(),
+        };
+        reader.write(&path)?;
+        let opened = SymbolFile::open(&path);
+        discard(&path);
+        let symbols = Arc::new(opened?);
+        Ok(Arc::clone(of.symbols.get_or_init(|| symbols)))
+    }
+}
+
+/// Lists the files of the commits that belong to the repository, or to this part of it.
+fn listings(wanted: &Wanted, allowance: &Allowance) -> Result<Vec<RevisionChange>, Refusal> {
+    let list = |(name, commit): (&RevisionName, &String)| {
+        let files = wanted.source.list(commit, &|| allowance.is_late());
+        let mut files = files.map_err(|why| allowance.refusal(|| why))?;
+        files.retain(|file| wanted.repository.part.is_none_or(|part| part.has(&file.path)));
+        Ok(RevisionChange::Replace { name: name.clone(), commit: commit.clone(), files })
+    };
+    wanted.commits.iter().map(list).collect()
+}
+
+fn entry_of(built: &Built) -> SegmentEntry {
+    SegmentEntry {
+        id: built.id,
+        live: built.id,
+        symbols: None,
+        retry_symbols: false,
+        documents: built.order.len() as u32,
+        contents: built.contents,
+        bytes: built.bytes,
+        content_bytes: built.content_bytes,
+    }
+}

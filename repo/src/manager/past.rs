@@ -1,0 +1,119 @@
+//! Lets searches read commits that are not indexed from the mirrors.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use aeterna_index::query::PastRevision;
+use aeterna_index::{
+    CommitSource, ContentSource, FileEntry, RepositoryInfo, RevisionName, RevisionSource,
+};
+use gix::hash::ObjectId;
+
+use super::inner::Inner;
+use super::revisions::{Indexed, Revisions};
+use crate::ManagerError;
+use crate::git::{GitError, Mirror, MirrorSource, ObjectDb, Trees, node};
+use crate::repository::Revision;
+
+const NO_MIRROR: &str = "the node that searched them has no git mirror yet; try again";
+
+/// The index holds this, and the manager holds the index.
+pub(super) struct Mirrors(pub(super) Weak<Inner>);
+
+impl RevisionSource for Mirrors {
+    fn open(
+        &self,
+        repository: &RepositoryInfo,
+        indexed: BTreeMap<RevisionName, String>,
+    ) -> Result<Box<dyn CommitSource>, String> {
+        let inner = self.0.upgrade().ok_or_else(|| ManagerError::ShuttingDown.to_string())?;
+        let mirror = Mirror::open(&inner.mirror_path(repository.id)).map_err(explain)?;
+        let mirror = mirror.ok_or(NO_MIRROR)?;
+        let objects = mirror.objects(inner.config.git.delta_cache_bytes).map_err(explain)?;
+        let revisions = indexed.into_iter().map(|(name, commit)| Revision { name, commit });
+        let (repository, revisions) = (repository.clone(), revisions.collect());
+        Ok(Box::new(Commits { inner, repository, revisions, mirror, objects }))
+    }
+}
+
+struct Commits {
+    inner: Arc<Inner>,
+    repository: RepositoryInfo,
+    revisions: Vec<Revision>,
+    mirror: Mirror,
+    objects: ObjectDb,
+}
+
+impl CommitSource for Commits {
+    fn resolve(
+        &self,
+        wanted: &PastRevision,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Option<String>, String> {
+        let revisions = Revisions {
+            repository: Indexed {
+                id: self.repository.id,
+                name: &self.repository.name,
+                default_branch: self.repository.default_branch.as_deref(),
+                revisions: &self.revisions,
+            },
+            mirror: &self.mirror,
+            objects: &self.objects,
+            ancestries: &self.inner.ancestries,
+            is_cluster: self.inner.cluster.is_some(),
+        };
+        let start = match revisions.resolve(Some(&wanted.start)) {
+            Ok(start) => start.commit,
+            Err(ManagerError::RevisionNotIndexed { .. }) => return Ok(None),
+            Err(error) => return Err(explain(error)),
+        };
+        let Some(second) = wanted.before else { return Ok(Some(start.to_string())) };
+        let mut reader = self.objects.reader();
+        let found = last_before(&mut Trees::new(&mut reader, usize::MAX, stop), start, second);
+        Ok(found.map_err(explain)?.map(|commit| commit.to_string()))
+    }
+
+    fn list(&self, commit: &str, stop: &dyn Fn() -> bool) -> Result<Vec<FileEntry>, String> {
+        let commit = ObjectId::from_hex(commit.as_bytes()).map_err(|error| error.to_string())?;
+        let mut reader = self.objects.reader();
+        let mut trees = Trees::new(&mut reader, self.inner.config.git.max_files, stop);
+        Ok(trees.list(&commit).map_err(explain)?.files)
+    }
+
+    fn contents(&self) -> Box<dyn ContentSource + '_> {
+        Box::new(MirrorSource::new(&self.objects))
+    }
+}
+
+/// Follows first parents to a commit that is older than `second`, as `git log --first-parent --before`.
+fn last_before(
+    trees: &mut Trees<'_, '_>,
+    start: ObjectId,
+    second: i64,
+) -> Result<Option<ObjectId>, GitError> {
+    let mut next = Some(start);
+    while let Some(id) = next {
+        let Some(commit) = node(trees, id)? else { break };
+        if commit.seconds < second {
+            return Ok(Some(id));
+        }
+        next = commit.parents.first().copied();
+    }
+    Ok(None)
+}
+
+/// Words an error for the caller of a search, who is not to see paths of the server.
+fn explain(error: impl Into<ManagerError>) -> String {
+    match error.into() {
+        error @ (ManagerError::AmbiguousRevision { .. }
+        | ManagerError::HistoryPending { .. }
+        | ManagerError::Git(GitError::Cancelled | GitError::TooManyFiles { .. })) => {
+            error.to_string()
+        }
+        ManagerError::MirrorPending { .. } => NO_MIRROR.to_owned(),
+        error => {
+            tracing::warn!(%error, "cannot read a commit for a search");
+            "the git mirror cannot be read; the server's log has the cause".to_owned()
+        }
+    }
+}
