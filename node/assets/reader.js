@@ -223,10 +223,26 @@ function selectedLines() {
   return first ? [Number(first), Number(last ?? first)].sort((a, b) => a - b) : [];
 }
 
+/** Characters of a line that a search of the history looks for. */
+const SEARCHED_CHARACTERS = 200;
+
+/** Offers to search the repository's history for the text of a line. */
+function linkHistory(line) {
+  const link = $('#line-history');
+  const number = $(`#L${line}`);
+  const numbers = number && $$('a', number.parentNode);
+  const text = numbers && $('.text', number.parentNode.parentNode).textContent.split('\n')[numbers.indexOf(number)]?.trim();
+  link.hidden = !text;
+  if (!text) return link.removeAttribute('href');
+  const quoted = (value) => `"${value.replace(/["\\]/g, '\\$&')}"`;
+  link.href = pageOf(`type:diff case:yes repo:${quoted(link.dataset.repository)} ${quoted([...text].slice(0, SEARCHED_CHARACTERS).join(''))}`);
+}
+
 function markLines() {
   $$('.numbers a.on').forEach((link) => link.classList.remove('on'));
   const [first, last] = selectedLines();
   for (let line = first; line <= last && $(`#L${line}`); line += 1) $(`#L${line}`).classList.add('on');
+  linkHistory(first);
   for (const link of $$('[data-lines]')) link.hash = location.hash;
   for (const link of $$('[data-range]')) {
     link.hash = first ? link.dataset[first === last ? 'line' : 'range'].replace('{1}', first).replace('{2}', last) : '';
@@ -566,6 +582,7 @@ const keys = [
   ['l', 'Go to a line', code && (() => $('#line').showPopover())],
   ['y', 'Make the address a permalink', $('[data-permalink]') && showPermalink],
   ['b', 'Show or hide blame', button('b')],
+  ['h', 'Search the history for the selected line', code && button('h')],
   ['e', 'Open in the editor', editor && openEditor],
   ['n', 'Next match', button('n')],
   ['p', 'Previous match', button('p')],

@@ -20,6 +20,10 @@ pub fn repository(name: &str) -> String {
     format!("/r/{}", percent_encode(name.as_bytes(), PATH))
 }
 
+pub fn commit(name: &str, id: &str) -> String {
+    format!("{}{SEPARATOR}commit/{}", repository(name), value(id))
+}
+
 /// A file or folder: `kind` is `file`, `raw` or `tree`.
 pub fn path(kind: &str, name: &str, path: &[u8], revision: &str) -> String {
     let revision =

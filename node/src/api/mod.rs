@@ -2,6 +2,7 @@
 //! describes, and that the client commands read.
 
 pub mod access;
+pub mod change_lines;
 pub mod changes;
 pub mod cluster;
 pub mod commits;

@@ -1,10 +1,13 @@
 //! The shapes of Sourcegraph's search API, so that its clients work. Lines and columns begin at 0, and columns count
 //! characters.
 
+mod commits;
+
 use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 
+use self::commits::FoundCommit;
 use super::search::{Chunk, Position, Range, ResultType, SearchResult, Span, Symbol};
 
 /// A result, as an element of a `matches` event.
@@ -36,6 +39,12 @@ pub enum Found {
         file: FoundFile,
         /// The definitions.
         symbols: Vec<FoundSymbol>,
+    },
+    /// A commit, for `type:diff` and `type:commit`.
+    Commit {
+        /// The commit.
+        #[serde(flatten)]
+        commit: FoundCommit,
     },
     /// A repository.
     Repo {
@@ -135,6 +144,10 @@ impl Found {
         in_chunks: bool,
         page: impl FnOnce(&SearchResult) -> String,
     ) -> Self {
+        if let Some(change) = &result.change {
+            let page = format!("/{}", page(&result));
+            return Self::Commit { commit: FoundCommit::new(&result, change, &page) };
+        }
         match result.kind {
             ResultType::Repository => Self::Repo { repository: result.repository },
             ResultType::Symbol if result.symbol.is_some() => {
@@ -176,6 +189,10 @@ impl Found {
                 if let Some(lines) = lines {
                     lines.retain(|line| !line.offset_and_lengths.is_empty());
                 }
+            }
+            Self::Commit { commit } => {
+                commit.ranges.truncate(left);
+                left = left.saturating_sub(commit.ranges.len().max(1));
             }
             Self::Path { .. } | Self::Symbol { .. } | Self::Repo { .. } => {
                 left = left.saturating_sub(1)
@@ -333,6 +350,9 @@ pub struct Filter {
 /// Converts a result to GraphQL's `FileMatch` or `Repository`, with the fields that `src search`
 /// selects.
 pub fn in_graphql(result: &SearchResult, page: &str, content: Option<&str>) -> Value {
+    if let Some(change) = &result.change {
+        return commits::in_graphql(result, change, page);
+    }
     let repository = json!({"name": result.repository, "url": repository_page(page)});
     if result.kind == ResultType::Repository {
         return json!({

@@ -126,6 +126,7 @@ fn lines(args: &SearchArgs, form: Form) -> Lines {
     let is_uneven = after_context.is_some() || before_context.is_some();
     Lines {
         around: is_uneven.then(|| (count(before_context), count(after_context))),
+        context: count(None),
         most: max_count,
         is_short: max_count.is_none() && form == Form::Grouped,
         only_matching,
@@ -211,6 +212,8 @@ fn rest(query: &str, count: Count, kind: Option<ResultType>, shown: u64) {
         Some(ResultType::Wiki) => eprintln!("{shown} of {total} wiki pages shown; {advice}"),
         Some(ResultType::User) => eprintln!("{shown} of {total} users shown; {advice}"),
         Some(ResultType::Org) => eprintln!("{shown} of {total} organisations shown; {advice}"),
+        Some(ResultType::Diff) => eprintln!("{shown} of {total} changed files shown; {advice}"),
+        Some(ResultType::Commit) => eprintln!("{shown} of {total} commits shown; {advice}"),
         _ => eprintln!("{shown} of {total} files shown; {advice}"),
     }
 }

@@ -1,5 +1,7 @@
 //! Results as text: for people on a terminal, and for programs behind a pipe.
 
+mod history;
+
 use std::collections::HashSet;
 use std::io::{self, Write};
 
@@ -8,6 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::terminal::{one_line, paint, printable};
 use crate::api::bytes_of;
+use crate::api::change_lines::short_commit;
 use crate::api::search::{Chunk, Explain, Facets, ForgePage, Position, ResultType, SearchResult};
 
 const PATH: Style = AnsiColor::Magenta.on_default().bold();
@@ -35,6 +38,8 @@ pub enum Form {
 pub struct Lines {
     /// Lines above and below a match, where the answer may have more.
     pub around: Option<(usize, usize)>,
+    /// Changed lines above and below a match in a diff, unless `around` is set.
+    pub context: usize,
     /// Lines with a match at most.
     pub most: Option<u64>,
     /// Whether files with very many matches are shortened, which is said below them.
@@ -65,6 +70,8 @@ pub struct Printer<W> {
     paths: HashSet<u64>,
     /// A file whose matches are being counted.
     counted: Option<(Vec<u8>, u64)>,
+    /// The commit of the last heading.
+    commit: String,
 }
 
 /// A line of a chunk.
@@ -88,6 +95,7 @@ impl<W: Write> Printer<W> {
             printed: false,
             paths: HashSet::new(),
             counted: None,
+            commit: String::new(),
         }
     }
 
@@ -160,10 +168,13 @@ impl<W: Write> Printer<W> {
         Ok(self.out)
     }
 
-    /// `owner/name:path`, or the name of a repository.
+    /// `owner/name:path`, or the name of a repository. A commit that was found follows the name after `@`.
     fn title(&self, result: &SearchResult) -> Vec<u8> {
         let path = bytes_of(&result.path, result.path_base64.as_deref());
         let mut title = result.repository.clone().into_bytes();
+        if result.change.is_some() {
+            title.extend_from_slice(format!("@{}", short_commit(&result.commit)).as_bytes());
+        }
         if !path.is_empty() {
             title.push(b':');
             title.extend_from_slice(&path);
@@ -207,6 +218,9 @@ impl<W: Write> Printer<W> {
     }
 
     fn grouped(&mut self, title: &[u8], result: &SearchResult) -> io::Result<()> {
+        if let Some(change) = &result.change {
+            return self.grouped_change(result, change);
+        }
         if self.printed && !result.chunks.is_empty() {
             self.out.write_all(b"\n")?;
         }
@@ -242,6 +256,9 @@ impl<W: Write> Printer<W> {
     }
 
     fn plain(&mut self, title: &[u8], result: &SearchResult) -> io::Result<()> {
+        if let Some(change) = &result.change {
+            return self.plain_change(title, result, change);
+        }
         if result.chunks.is_empty() {
             self.end_line(title, self.about(result).as_bytes())?;
             return self.symbol(result);

@@ -211,7 +211,7 @@ impl Search<'_> {
             }
             self.related(&related, shown > 0)?;
             if is_read && args.cursor.is_none() {
-                others(client, typed).await;
+                others(client, typed, shown == 0).await;
             }
             return Ok(ended(shown > 0, is_cut));
         }
@@ -342,13 +342,16 @@ pub fn skipped_line(skipped: &Skipped) -> String {
     printable(line.as_bytes())
 }
 
-/// Says how many issues, pull requests, wiki pages and accounts a search of code would find, if any.
-async fn others(client: &Client, query: &str) {
-    if engine::about(query) != About::Code {
+/// Says how many issues, pull requests, wiki pages and accounts a search of code would find, if any. If no code
+/// was found, also counts the changes that added or removed the text.
+async fn others(client: &Client, query: &str, is_empty: bool) {
+    if engine::about(query) != About::Code || engine::history_kind(query).is_some() {
         return;
     }
-    for kind in TicketKind::ALL {
-        let query = format!("type:{} {query}", kind.as_str());
+    let history = is_empty.then_some(("diff", ("change in the history", "changes in the history")));
+    let tickets = TicketKind::ALL.map(|kind| (kind.as_str(), kind.names()));
+    for (kind, (one, several)) in history.into_iter().chain(tickets) {
+        let query = format!("type:{kind} {query}");
         let parameters = SearchParameters {
             q: query.clone(),
             page_size: Some(1),
@@ -362,7 +365,6 @@ async fn others(client: &Client, query: &str) {
         let count = stats.document_count;
         if count.value > 0 {
             let query = printable(query.as_bytes());
-            let (one, several) = kind.names();
             let kinds = if count.value == 1 { one } else { several };
             eprintln!("also {} {kinds}: {query}", total(count));
         }

@@ -18,6 +18,7 @@ Examples:
   aeterna search 'fn main lang:rust'
   aeterna search 'sym:parse path:src/**'
   aeterna search '/TODO\\(\\w+\\)/ -is:vendored' --limit 200
+  aeterna search 'type:diff removed:parse_config after:2024'
   aeterna search --question 'how does the timer wheel track sleep deadlines'
   aeterna search main -lang:rust -file:vendor
   aeterna search --json 'repo:owner/name foo' | jq '.stats'"

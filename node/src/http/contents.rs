@@ -14,7 +14,7 @@ const READ_AT_ONCE: usize = 4;
 /// No further file is read once a response has this many bytes of files.
 const MAX_BYTES: u64 = 64 << 20;
 
-/// Reads the file of each result on behalf of the caller; repository results have none. `bytes`
+/// Reads the file of each result on behalf of the caller; repositories and commits have none. `bytes`
 /// counts what was read for the same response.
 pub async fn contents(
     api: &InProcess,
@@ -40,7 +40,7 @@ fn read(
 ) -> impl Future<Output = Result<Option<File>, Problem>> + use<> {
     let path = bytes_of(&result.path, result.path_base64.as_deref());
     let (repository, commit) = (result.repository_id.clone(), result.commit.clone());
-    let is_file = result.kind != ResultType::Repository;
+    let is_file = result.kind != ResultType::Repository && result.change.is_none();
     async move { if is_file { api.file(&repository, &path, &commit).await.map(Some) } else { Ok(None) } }
 }
 

@@ -295,6 +295,9 @@ fn page_of(result: &SearchResult) -> String {
     if result.kind == ResultType::Repository {
         return links::repository(&result.repository);
     }
+    if result.change.is_some() {
+        return links::commit(&result.repository, &result.commit);
+    }
     let path = crate::api::bytes_of(&result.path, result.path_base64.as_deref());
     links::path("file", &result.repository, &path, &result.commit)
 }

@@ -156,9 +156,10 @@ pub async fn write(
     while let Some((result, section)) = results.next(api, &mut answer).await? {
         let (position, before) = (count, digest);
         count += 1;
-        let object = result.object.as_deref().unwrap_or_default();
+        let commit = result.change.as_ref().map(|_| &*result.commit);
+        let object = commit.or(result.object.as_deref()).unwrap_or_default();
         digest = digest.with(&[&result.repository, &result.path, object]);
-        let revision = versions.revision_to_name(&result);
+        let revision = versions.revision_to_name(&result).filter(|_| commit.is_none());
         if position < from.results {
             continue;
         }

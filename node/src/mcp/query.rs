@@ -5,7 +5,7 @@ use aeterna_index::query::tree::{Matcher, Node, ResultType, Scope};
 use aeterna_index::query::{
     About, AlertCode, ConditionOn, ParseOptions, Query, parse, quoted, simplify,
 };
-use aeterna_index::search::{about, conditions};
+use aeterna_index::search::{about, conditions, history_kind};
 
 use super::api::Failure;
 use crate::http::search::AnyLanguage;
@@ -25,7 +25,9 @@ pub fn lists_files(query: &str) -> bool {
     let has_files = |Query { options, .. }: Query| {
         options.result_type == ResultType::File && options.select.is_none()
     };
-    about(query) == About::Code && parsed(query).is_some_and(has_files)
+    about(query) == About::Code
+        && history_kind(query).is_none()
+        && parsed(query).is_some_and(has_files)
 }
 
 /// Whether a query has `select:`.

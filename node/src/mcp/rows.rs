@@ -1,6 +1,8 @@
 //! Formats search results as groups of rows.
 
 use super::answer::{Group, Row};
+use crate::api::change_lines::short_commit;
+use crate::api::changes::Change;
 use crate::api::search::{Chunk, ForgePage, Position, Range, ResultType, SearchResult};
 
 /// Bytes of a line in one row. A longer line continues in the next row.
@@ -28,6 +30,9 @@ impl From<u64> for Context {
 
 /// Returns the matching lines as `LINE:text`, and the lines around them as `LINE-text`.
 pub fn matches(result: &SearchResult, context: impl Into<Context>) -> Group<Vec<Row>> {
+    if let Some(change) = &result.change {
+        return changes(result, change, context.into());
+    }
     selected(result, context, |_, _| true).unwrap_or_else(|| {
         let rows = result.symbol.iter().map(|symbol| {
             let line = symbol.range.start.line;
@@ -35,6 +40,26 @@ pub fn matches(result: &SearchResult, context: impl Into<Context>) -> Group<Vec<
         });
         Group { title: title(result), rows: rows.collect() }
     })
+}
+
+/// Returns a commit with its changed lines as `-LINE:text` and `+LINE:text`, or with lines of its message. The rows have
+/// no line, as they belong to no single version of a file.
+fn changes(result: &SearchResult, change: &Change, context: Context) -> Group<Vec<Row>> {
+    let note = change.file_note().map_or(String::new(), |note| format!(" ({note})"));
+    let commit = short_commit(&result.commit);
+    let about = one_line(&format!("{note} commit {commit} {}", change.summary()));
+    let message = result.chunks.iter().flat_map(|chunk| lines(chunk, &chunk.ranges, context));
+    // The title has the subject.
+    let message = message.filter(|row| row.line != Some(1));
+    let mut rows: Vec<Row> = message.map(|row| Row::plain(row.text)).collect();
+    let around = usize::try_from(context.before.max(context.after)).unwrap_or(usize::MAX);
+    for (kind, chunk) in result.changed_chunks(around) {
+        let cut = if chunk.cut { "…" } else { "" };
+        let numbered = (chunk.start.line..).zip(chunk.content.lines());
+        let row = |(line, text): (u32, &str)| format!("{}{line}:{}{cut}", kind.sign(), text.trim());
+        rows.extend(numbered.map(row).map(Row::plain));
+    }
+    Group { title: title(result) + &about, rows }
 }
 
 /// Like [`matches()`], for the matches that `keep` selects. Returns `None` if the file certainly has none.

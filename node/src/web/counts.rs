@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use aeterna_index::TicketKind;
 use aeterna_index::query::About;
-use aeterna_index::search::{about, of_each_kind};
+use aeterna_index::search::{about, history_kind, of_each_kind};
 
 use super::facets::{Facets, List};
 use super::frame::render_part;
@@ -82,7 +82,7 @@ pub async fn others(visitor: &Visitor, query: &str) -> Vec<(About, String, Count
     let mut found = Vec::new();
     let any = About::Tickets(TicketKind::Issue);
     let has_any = !visitor.state.access.visible(&visitor.caller, any).is_empty();
-    if !has_any || about(query) != About::Code {
+    if !has_any || about(query) != About::Code || history_kind(query).is_some() {
         return found;
     }
     for kind in TicketKind::ALL {

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use aeterna_index::search::{Match, Output, Ranked};
+use aeterna_index::search::{Match, Output, Ranked, history_kind};
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use parking_lot::Mutex;
@@ -12,6 +12,7 @@ use super::links;
 use super::searches::within_limits;
 use super::sign_in::public_url;
 use super::visitor::Visitor;
+use crate::api::changes::{Change, LineChange};
 use crate::api::question::SearchMode;
 use crate::api::result::write_result;
 use crate::api::search::{Chunk, ResultType, SearchAnswer, SearchParameters, SearchResult};
@@ -25,6 +26,8 @@ const MAX_ROWS: usize = 10_000;
 /// No row is added to a file of this size.
 const MAX_BYTES: usize = 16 << 20;
 const COLUMNS: [&str; 7] = ["repository", "path", "branch", "language", "line", "text", "url"];
+const COLUMNS_OF_HISTORY: [&str; 10] =
+    ["repository", "commit", "date", "author", "subject", "path", "change", "line", "text", "url"];
 /// Spreadsheets run a cell that starts with one of these, some also with their full-width forms.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 /// Without it, Excel does not read a file as UTF-8.
@@ -46,7 +49,8 @@ pub async fn csv(
         headers.insert(header::HOST, host);
     }
     let server = public_url(&visitor.state, &headers, "/")?;
-    let table = Table::new(server.as_str().trim_end_matches('/'));
+    let columns: &[&str] = if history_kind(&q).is_some() { &COLUMNS_OF_HISTORY } else { &COLUMNS };
+    let table = Table::new(server.as_str().trim_end_matches('/'), columns);
     let parameters = SearchParameters { q, ..SearchParameters::default() };
     let mut request = request_of(&visitor.state, &visitor.caller, parameters)?;
     request.limits.documents = request.limits.documents.min(MAX_ROWS);
@@ -91,6 +95,7 @@ struct Table {
     /// The server's URL, without a slash at its end.
     server: String,
     text: String,
+    columns: usize,
     rows: usize,
     /// Whether a row was left out.
     is_full: bool,
@@ -99,13 +104,18 @@ struct Table {
 }
 
 impl Table {
-    fn new(server: &str) -> Self {
+    fn new(server: &str, columns: &[&str]) -> Self {
         let mut text = String::from(BYTE_ORDER_MARK);
-        write_row(&COLUMNS, &mut text);
-        Self { server: server.to_owned(), text, rows: 0, is_full: false, cut_files: 0 }
+        write_row(columns, &mut text);
+        let columns = columns.len();
+        Self { server: server.to_owned(), text, columns, rows: 0, is_full: false, cut_files: 0 }
     }
 
     fn add(&mut self, result: &SearchResult) {
+        self.cut_files += usize::from(result.ranges_cut);
+        if let Some(change) = &result.change {
+            return self.add_change(result, change);
+        }
         let branch = result.branches.first().map_or("", String::as_str);
         let path = links::bytes(&result.path, result.path_base64.as_deref());
         let url = match (&result.page, result.kind) {
@@ -128,14 +138,34 @@ impl Table {
             let line = line.to_string();
             self.row(&[&result.repository, &result.path, branch, language, &line, text, &url]);
         }
-        self.cut_files += usize::from(result.ranges_cut);
+    }
+
+    /// Adds a row for each changed line with a match, or else one for the file or the commit.
+    fn add_change(&mut self, result: &SearchResult, change: &Change) {
+        let url = self.url(&links::commit(&result.repository, &result.commit));
+        let Change { committed_at, author, subject, .. } = change;
+        let commit =
+            [&result.repository, &result.commit, committed_at, author, subject, &result.path];
+        let commit = commit.map(String::as_str);
+        let mut row = |what: &str, line: &str, text: &str| {
+            self.row(&[&commit[..], &[what, line, text, &url]].concat());
+        };
+        let lines = result.hunks.iter().flat_map(|hunk| &hunk.lines);
+        let mut matching = lines.filter(|line| !line.ranges.is_empty()).peekable();
+        if matching.peek().is_none() {
+            row(change.status.as_deref().unwrap_or_default(), "", "");
+        }
+        for line in matching {
+            let what = if line.kind == LineChange::Added { "added" } else { "removed" };
+            row(what, &line.line.to_string(), &line.content);
+        }
     }
 
     fn url(&self, link: &str) -> String {
         format!("{}{link}", self.server)
     }
 
-    fn row(&mut self, cells: &[&str; COLUMNS.len()]) {
+    fn row(&mut self, cells: &[&str]) {
         self.is_full |= self.rows == MAX_ROWS || self.text.len() >= MAX_BYTES;
         if !self.is_full {
             write_row(cells, &mut self.text);
@@ -161,7 +191,9 @@ impl Table {
         }
         if !reasons.is_empty() {
             let notice = format!("Not complete: {}", reasons.join(". "));
-            write_row(&[&notice, "", "", "", "", "", ""], &mut self.text);
+            let mut cells = vec![""; self.columns];
+            cells[0] = &notice;
+            write_row(&cells, &mut self.text);
         }
         (self.text, reasons.is_empty())
     }
@@ -172,7 +204,7 @@ fn matching_lines(chunk: &Chunk) -> impl Iterator<Item = (u32, &str)> {
     (chunk.start.line..).zip(chunk.content.lines())
 }
 
-fn write_row(cells: &[&str; COLUMNS.len()], into: &mut String) {
+fn write_row(cells: &[&str], into: &mut String) {
     for (at, cell) in cells.iter().enumerate() {
         if at > 0 {
             into.push(',');

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use aeterna_index::TicketKind;
 use aeterna_index::languages::Language;
-use aeterna_index::query::About;
-use aeterna_index::search::{FACET_VALUES, about};
+use aeterna_index::query::{About, HistoryKind};
+use aeterna_index::search::{FACET_VALUES, about, history_kind};
 use askama::Template;
 
 use super::query::{Choice, Counting, Narrowed, counting, filter, name_and_value};
@@ -78,6 +78,8 @@ impl<'q> List<'q> {
             ("repo", _) => "Repository",
             ("lang", _) => "Language",
             ("topic", _) => "Topic",
+            ("author", _) if self.narrowed.is_of_history() => "Author",
+            (_, _) if self.narrowed.is_of_history() => "Committed in",
             ("author", About::Code | About::Any | About::Tickets(TicketKind::WikiPage)) => {
                 "Last changed by"
             }
@@ -261,7 +263,8 @@ impl Facets {
 
 /// Lists the folders of an answer's results. The counts are lower bounds unless it lists all results.
 fn by_folder(query: &str, answer: &SearchAnswer) -> Option<Facet> {
-    if about(query) != About::Code || counting(query) != Counting::Documents {
+    let is_of_code = about(query) == About::Code && history_kind(query).is_none();
+    if !is_of_code || counting(query) != Counting::Documents {
         return None;
     }
     // A search for symbols lists a file once for each of them.
@@ -292,12 +295,21 @@ fn by_folder(query: &str, answer: &SearchAnswer) -> Option<Facet> {
     (!facet.values.is_empty()).then_some(facet)
 }
 
+/// Returns the name of one result of a query, and of several.
+pub fn nouns_of(query: &str) -> (&'static str, &'static str) {
+    match history_kind(query) {
+        Some(HistoryKind::Diff) => ("changed file", "changed files"),
+        Some(_) => ("commit", "commits"),
+        None => documents_of(about(query)),
+    }
+}
+
 /// Formats the count of all results.
 fn results_of(query: &str, answer: &SearchAnswer) -> String {
     let documents = answer.stats.document_count;
     let repositories = match counting(query) {
         Counting::Documents => {
-            let (one, several) = documents_of(about(query));
+            let (one, several) = nouns_of(query);
             return text::counted(documents, one, several);
         }
         Counting::Repositories => documents,

@@ -4,7 +4,7 @@ use percent_encoding::percent_decode_str;
 
 use crate::api::bytes_of;
 use crate::api::links::SEPARATOR;
-pub use crate::api::links::{api, api_path, path, repository, value};
+pub use crate::api::links::{api, api_path, commit, path, repository, value};
 
 pub fn search(query: &str) -> String {
     format!("/search?q={}", value(query))
@@ -52,10 +52,6 @@ pub fn with(page: &str, parameters: &str) -> String {
 /// Links to a tab of a repository, such as `events`.
 pub fn part_of(name: &str, part: &str) -> String {
     format!("{}{SEPARATOR}{part}", repository(name))
-}
-
-pub fn commit(name: &str, id: &str) -> String {
-    part_of(name, &format!("commit/{}", value(id)))
 }
 
 /// Accepts only HTTP and HTTPS URLs, since the URL comes from a forge.

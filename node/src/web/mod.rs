@@ -8,6 +8,7 @@ mod assets;
 mod audit;
 mod base_path;
 mod branches;
+mod changes;
 mod cluster;
 mod code;
 mod commits;

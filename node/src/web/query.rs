@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use aeterna_index::query::tree::{ResultType, Select};
 use aeterna_index::query::{AlertCode, ParseOptions, Query, parse};
+use aeterna_index::search::history_kind;
 
 use crate::http::search::AnyLanguage;
 
@@ -76,6 +77,10 @@ impl Narrowed {
         }
         let is_wanted = |choice: &Choice| choice.terms.iter().all(|term| !term.starts_with('-'));
         choices(&self.query).into_iter().filter(is_wanted).collect()
+    }
+
+    pub fn is_of_history(&self) -> bool {
+        history_kind(&self.query).is_some()
     }
 
     /// Returns the query with one more filter.

@@ -1,10 +1,10 @@
 //! Prepares search results for the page.
 
 use aeterna_index::query::regex::escaped;
-use aeterna_index::search;
 
+use super::changes::{self, CommitHit};
 use super::code::{Mark, marked};
-use super::facets::documents_of;
+use super::facets::nouns_of;
 use super::frame::Html;
 use super::query::{Filter, Narrowed, filter, filters, name_and_value};
 use super::snippets::{Line, Room, Snippets, definition};
@@ -34,6 +34,7 @@ pub struct Group {
     /// The number of its matching files and a link to them, in searches for repositories.
     pub matching: Option<(String, String)>,
     pub files: Vec<Hit>,
+    pub commits: Vec<CommitHit>,
 }
 
 pub struct Hit {
@@ -79,24 +80,24 @@ fn group(query: &str, results: Vec<SearchResult>, bytes: usize, is_passage: bool
     };
     let mut left = bytes.saturating_sub(results.iter().map(heading).sum());
     for (files_left, result) in (1..=results.len()).rev().zip(results) {
-        let is_same = |group: &&mut Group| group.repository == result.repository;
         let share = (left / files_left).max(FILE_BYTES.min(left));
         let mut room = Room { lines, bytes: share };
-        let hit = (result.kind != ResultType::Repository)
-            .then(|| hit(&result, query, narrowed.as_ref(), &mut room, is_passage));
-        left -= share - room.bytes;
-        if let Some(group) = groups.last_mut().filter(is_same) {
-            group.files.extend(hit);
-            continue;
-        }
-        let link = links::repository(&result.repository);
-        groups.push(Group {
+        let is_same = |group: &mut Group| group.repository == result.repository;
+        let mut group = groups.pop_if(is_same).unwrap_or_else(|| Group {
             matching: matching(query, &result),
-            repository: result.repository,
-            link,
-            description: result.description,
-            files: hit.into_iter().collect(),
+            repository: result.repository.clone(),
+            link: links::repository(&result.repository),
+            description: result.description.clone(),
+            files: Vec::new(),
+            commits: Vec::new(),
         });
+        if let Some(change) = &result.change {
+            changes::add(&mut group.commits, &result, change, &mut room);
+        } else if result.kind != ResultType::Repository {
+            group.files.push(hit(&result, query, narrowed.as_ref(), &mut room, is_passage));
+        }
+        left -= share - room.bytes;
+        groups.push(group);
     }
     groups
 }
@@ -110,7 +111,7 @@ fn matching(query: &str, result: &SearchResult) -> Option<(String, String)> {
             .is_some_and(|(name, value)| matches!(&*name, "select" | "type") && value == "repo")
     };
     let files = filters(query).into_iter().find(is_reduction)?.without;
-    let (one, several) = documents_of(search::about(&files));
+    let (one, several) = nouns_of(&files);
     let count = Count { value: result.match_count, relation: Relation::Eq };
     let query = Narrowed::new(&files).with(&filter("repo", &result.repository));
     Some((text::counted(count, one, several), links::search(&query)))

@@ -2,6 +2,7 @@
 //! response.
 
 use std::convert::Infallible;
+use std::time::Duration;
 
 use aeterna_access::Action;
 use aeterna_index::query::AlertCode;
@@ -14,9 +15,10 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use serde::Deserialize;
 
+use super::changes::in_history;
 use super::code::message;
 use super::counts::{facets, others};
-use super::facets::documents_of;
+use super::facets::{documents_of, nouns_of};
 use super::frame::{Frame, Html, Pages, html, page, render, render_part};
 use super::phrase::{self, Phrase};
 use super::query::{Counting, Filter, counting, filters, parts, terms};
@@ -33,7 +35,7 @@ use crate::http::answer::Collected;
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 use crate::http::repos::visible_repositories;
-use crate::http::search::request_of;
+use crate::http::search::{of_one_kind, request_of};
 use crate::http::{blocking, related};
 
 /// Lines of context above and below a match.
@@ -46,6 +48,9 @@ const MAX_RESULTS: usize = 100;
 const MATCHES: usize = 100;
 /// Maximum number of repositories listed on a page without results.
 const LISTED_REPOSITORIES: u32 = 12;
+/// Changes that are shown on a page without results, and the time to find them.
+const CHANGES: usize = 3;
+const HISTORY_DEADLINE: Duration = Duration::from_secs(2);
 /// Plain words from which a page with many matches offers to ask them as a question.
 const QUESTION_WORDS: usize = 4;
 /// Words of English sentences that nearly every long file contains, at least as parts of words.
@@ -124,9 +129,17 @@ struct Nothing {
     others: Vec<(String, String)>,
     /// Queries without one of the filters, with links.
     fewer: Vec<(String, String)>,
+    history: Option<InHistory>,
     /// The name of the searched kind of document.
     document: &'static str,
     searched: Searched,
+}
+
+/// The newest changes with a text that no file has.
+struct InHistory {
+    groups: Vec<Group>,
+    /// A link to all of them.
+    all: String,
 }
 
 /// The repositories that can be searched.
@@ -231,7 +244,8 @@ async fn shown(
 ) -> Result<Results, Problem> {
     let (mut query, apart) = match phrase {
         Some(Phrase { queries, files }) => {
-            let apart = (text::counted(files, "file", "files"), links::search(&queries.apart));
+            let (one, several) = nouns_of(&search.q);
+            let apart = (text::counted(files, one, several), links::search(&queries.apart));
             (queries.phrase, Some(apart))
         }
         None => (search.q.clone(), None),
@@ -257,7 +271,7 @@ async fn shown(
         .then(|| links::search(&format!("{QUESTION_PREFIX}{}", search.q)));
     let nothing = if is_empty { Some(nothing(visitor, &search.q).await?) } else { None };
     let stats = &answer.stats;
-    let (one, several) = documents_of(about(&query));
+    let (one, several) = nouns_of(&query);
     let documents = match counting(&query) {
         _ if is_question => {
             text::counted(Count { value: files, relation: Relation::Eq }, one, several)
@@ -316,14 +330,36 @@ async fn nothing(visitor: &Visitor, query: &str) -> Result<Nothing, Problem> {
         (text::counted(count, one, several), links::search(&query))
     });
     // Without its `type:`, the query would search for a different kind of document.
-    let is_like = |without: &String| !without.is_empty() && about(without) == kind;
+    let is_like = |without: &String| {
+        !without.is_empty() && about(without) == kind && nouns_of(without) == nouns_of(query)
+    };
     let fewer = filters(query).into_iter().map(|filter| filter.without).filter(is_like);
     Ok(Nothing {
         others: others.collect(),
         fewer: fewer.map(|query| (query.clone(), links::search(&query))).collect(),
-        document: documents_of(kind).0,
+        document: nouns_of(query).0,
+        history: history(visitor, query).await,
         searched: searched(visitor).await?,
     })
+}
+
+/// Looks for the commits that added or removed what a query does not find. The page works without them.
+async fn history(visitor: &Visitor, query: &str) -> Option<InHistory> {
+    let query = in_history(query)?;
+    let parameters = SearchParameters { q: query.clone(), ..SearchParameters::default() };
+    let mut request = request_of(&visitor.state, &visitor.caller, parameters).ok()?;
+    (request.page_size, request.limits.documents) = (CHANGES, CHANGES);
+    request.limits.ranges_per_document = request.limits.ranges_per_document.min(MATCHES);
+    request.limits.deadline = request.limits.deadline.min(HISTORY_DEADLINE);
+    let all = links::search(&query);
+    let groups = within_limits(visitor, request, move |state, caller, request| {
+        let results = Collected::default();
+        of_one_kind(state, caller, request, &results)?;
+        Ok(groups(&query, results.take(), PAGE_BYTES / 4))
+    });
+    // Not every query is valid for the history.
+    let groups = groups.await.ok().filter(|groups| !groups.is_empty())?;
+    Some(InHistory { groups, all })
 }
 
 fn linked(query: &str) -> Vec<(Filter, String)> {

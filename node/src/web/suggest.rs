@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use aeterna_index::languages::Language;
 use aeterna_index::query::{About, quoted};
-use aeterna_index::search::SearchRequest;
+use aeterna_index::search::{SearchRequest, history_kind};
 use axum::Json;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
@@ -45,10 +45,10 @@ const QUALIFIERS: &[(&str, &str)] = &[
     ("path:", "a folder, file or glob"),
     ("file:", "paths, by a regular expression"),
     ("sym:", "definitions with this name"),
-    ("rev:", "a branch or tag"),
+    ("rev:", "a branch, tag, commit or date"),
     ("author:", "files that someone changed last"),
     ("updated:", "files by their last change, such as <30d"),
-    ("type:", "file, path, repo, symbol, issue, pr or wiki"),
+    ("type:", "file, path, repo, symbol, diff, commit, issue, pr or wiki"),
     ("select:", "repo, file, content or symbol"),
     ("is:", "vendored, generated, archived, fork, public or private"),
     ("case:", "yes to tell upper from lower case"),
@@ -64,9 +64,19 @@ const QUALIFIERS: &[(&str, &str)] = &[
     ("created:", "issues by the time they were made, such as <30d"),
 ];
 
+/// Qualifiers that apply only with `type:diff` or `type:commit`.
+const OF_HISTORY: &[(&str, &str)] = &[
+    ("added:", "text in lines that a commit added"),
+    ("removed:", "text in lines that a commit removed"),
+    ("message:", "text in the message of a commit"),
+    ("committer:", "commits that someone committed"),
+    ("after:", "commits since a date, such as 2026-01 or 30d"),
+    ("before:", "commits before a date"),
+];
+
 /// The values of qualifiers that have a fixed set.
 const VALUES: &[(&str, &[&str])] = &[
-    ("type", &["file", "path", "repo", "symbol", "issue", "pr", "wiki"]),
+    ("type", &["file", "path", "repo", "symbol", "diff", "commit", "issue", "pr", "wiki"]),
     ("state", &["open", "closed", "merged", "draft"]),
     ("select", &["repo", "file", "content", "symbol", "symbol.function", "symbol.class"]),
     ("is", &["vendored", "generated", "archived", "fork", "public", "private"]),
@@ -123,7 +133,10 @@ pub async fn suggest(
     let names = Names { visitor: &visitor, scope: scope(&typed.q) };
     let mut found = match name_and_value(word) {
         Some((name, value)) => names.of_qualifier(&name, &value).await?,
-        None => qualifiers(word),
+        None if history_kind(&typed.q).is_some() => {
+            qualifiers(&[OF_HISTORY, QUALIFIERS].concat(), word)
+        }
+        None => qualifiers(QUALIFIERS, word),
     };
     // A list of names would hide the results of a sentence while it is typed.
     if before.is_empty() && !word.contains(':') && terms(&typed.q).is_empty() {
@@ -134,9 +147,9 @@ pub async fn suggest(
     Ok(([(header::CACHE_CONTROL, "private, no-cache")], Json(found)))
 }
 
-fn qualifiers(word: &str) -> Vec<Suggestion> {
+fn qualifiers(all: &[(&str, &str)], word: &str) -> Vec<Suggestion> {
     let word = word.to_ascii_lowercase();
-    let found = QUALIFIERS.iter().filter(|(name, _)| !word.is_empty() && name.starts_with(&word));
+    let found = all.iter().filter(|(name, _)| !word.is_empty() && name.starts_with(&word));
     let suggestion = |(name, about): &(&str, &str)| Suggestion {
         text: (*name).to_owned(),
         about: (*about).to_owned(),
@@ -314,8 +327,8 @@ mod tests {
     fn qualifiers_and_values_are_completed() {
         let texts =
             |found: Vec<Suggestion>| found.into_iter().map(|one| one.text).collect::<Vec<_>>();
-        assert_eq!(texts(qualifiers("re")), ["repo:", "rev:"]);
-        assert_eq!(qualifiers(""), []);
+        assert_eq!(texts(qualifiers(QUALIFIERS, "re")), ["repo:", "rev:"]);
+        assert_eq!(qualifiers(QUALIFIERS, ""), []);
         assert_eq!(texts(fixed("case", "y")), ["case:yes"]);
         assert_eq!(fixed("no-such", "y"), []);
         let languages = |typed| {

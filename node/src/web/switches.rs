@@ -3,6 +3,7 @@
 use aeterna_index::query::About;
 use aeterna_index::search::{Intent, about, intent};
 
+use super::changes::in_history;
 use super::links;
 use super::query::{Narrowed, without};
 
@@ -32,5 +33,14 @@ pub fn switches(query: &str) -> Vec<Switch> {
         let link = links::search(&off.unwrap_or(with));
         (is_on || !has_other_value).then_some(Switch { name, link, is_on })
     };
-    all.into_iter().filter_map(switch).collect()
+    let history = match without(query, "type:diff") {
+        Some(code) => Some((code, true)),
+        None => in_history(query).map(|history| (history, false)),
+    };
+    let history = history.map(|(other, is_on)| Switch {
+        name: "History",
+        link: links::search(&other),
+        is_on,
+    });
+    all.into_iter().filter_map(switch).chain(history).collect()
 }

@@ -1,5 +1,6 @@
 //! Formats numbers, sizes and times for people.
 
+pub use crate::api::change_lines::short_commit as commit;
 use crate::api::search::{Count, Relation};
 
 /// Formats a number with commas between thousands.
@@ -44,10 +45,6 @@ pub fn time(rfc3339: &str) -> String {
         (Some(date), Some(minute)) => format!("{date} {minute}"),
         _ => rfc3339.to_owned(),
     }
-}
-
-pub fn commit(id: &str) -> &str {
-    id.get(..10).unwrap_or(id)
 }
 
 #[cfg(test)]

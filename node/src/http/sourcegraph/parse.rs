@@ -83,6 +83,10 @@ pub fn parse(input: &str, default: PatternType) -> Result<Search, String> {
     let mut parts = vec![reader.alternatives()?];
     reader.tokens = around.into_iter().peekable();
     parts.push(reader.alternatives()?);
+    let is_of_history = |option: &String| option == "type:diff" || option == "type:commit";
+    if let Some(name) = reader.of_commits.filter(|_| !reader.options.iter().any(is_of_history)) {
+        return Err(format!("`{name}:` applies to commits; add `type:diff` or `type:commit`"));
+    }
     Ok(reader.finish(all_of(parts)))
 }
 
@@ -136,6 +140,8 @@ struct Reader {
     has_revision: bool,
     /// Whether the query has a condition on documents, and not only on repositories.
     is_about_documents: bool,
+    /// A qualifier that applies only to commits.
+    of_commits: Option<&'static str>,
 }
 
 impl Reader {
@@ -149,6 +155,7 @@ impl Reader {
             is_sensitive: false,
             has_revision: false,
             is_about_documents: false,
+            of_commits: None,
         }
     }
 
@@ -239,6 +246,10 @@ impl Reader {
             }
             Meaning::OfDocuments(query) => {
                 self.is_about_documents = true;
+                return Ok(query);
+            }
+            Meaning::OfCommits(query) => {
+                self.of_commits = Some(name);
                 return Ok(query);
             }
             Meaning::Option(option) => self.options.push(option),

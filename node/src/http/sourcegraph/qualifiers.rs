@@ -45,6 +45,8 @@ pub enum Meaning {
     OfRepositories(Query),
     OfRevisions(Query),
     OfDocuments(Query),
+    /// Applies only with `type:diff` or `type:commit`.
+    OfCommits(Query),
     /// An option in this server's language.
     Option(String),
     Count(Count),
@@ -99,8 +101,13 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
             understood(&option)?;
             Ok(Meaning::Option(format!("{name}:{lower}")))
         }
-        ("author" | "before" | "after" | "committer" | "message", _) => {
-            Err(format!("commits are not searched here: leave out `{name}:`"))
+        ("before" | "after", _) => {
+            let term = format!("{name}:{}", in_quotes(value));
+            understood(&term)?;
+            Ok(Meaning::OfCommits(Query::Filter(term)))
+        }
+        ("author" | "committer" | "message", _) => {
+            Ok(Meaning::OfCommits(Query::Filter(format!("{name}:/{}/", regex::translated(value)))))
         }
         _ => Err(advice(name, value)),
     }
@@ -169,14 +176,21 @@ fn without_host(name: &str) -> String {
     name.to_owned()
 }
 
-/// Translates a list of alternative branches or tags, separated by `:`.
+/// Translates `at.time(…)`, or a list of alternative branches, tags or commits, separated by `:`.
 fn revisions(value: &str) -> Result<Query, String> {
+    if value.starts_with("at.time(") {
+        let term = format!("rev:{}", in_quotes(value));
+        understood(&term)?;
+        return Ok(Query::Filter(term));
+    }
     let mut any = Vec::new();
     for name in value.split(':').filter(|name| !name.is_empty()) {
         // `*refs/heads/*` is a glob; the leading asterisk only marks it.
         let name = name.strip_prefix('*').filter(|glob| glob.starts_with("refs/")).unwrap_or(name);
-        if name.contains(|c: char| c.is_whitespace() || r#"~^?[\"()"#.contains(c)) {
-            return Err(format!("`{name}` is no name of a branch or tag"));
+        if name.starts_with('^')
+            || name.contains(|c: char| c.is_whitespace() || r#"?[\"()"#.contains(c))
+        {
+            return Err(format!("`{name}` is no name of a branch, tag or commit"));
         }
         any.push(Query::Filter(match name.contains('*') {
             true => format!("rev:{name}"),
