@@ -100,7 +100,7 @@ impl Three {
 }
 
 /// Parses events strictly as `src` does: two lines each, followed by an empty one, without comments or longer data.
-fn events(text: &str) -> Vec<(String, Value)> {
+pub fn events(text: &str) -> Vec<(String, Value)> {
     let event = |event: &str| {
         let (name, data) = event.split_once('\n').unwrap();
         let data = serde_json::from_str(data.strip_prefix("data: ").unwrap()).unwrap();
@@ -109,7 +109,7 @@ fn events(text: &str) -> Vec<(String, Value)> {
     text.split_terminator("\n\n").map(event).collect()
 }
 
-fn matches(events: &[(String, Value)]) -> Vec<Value> {
+pub fn matches(events: &[(String, Value)]) -> Vec<Value> {
     let of_matches = events.iter().filter(|(name, _)| name == "matches");
     of_matches.flat_map(|(_, data)| data.as_array().unwrap().clone()).collect()
 }
@@ -203,7 +203,7 @@ fn sourcegraphs_queries_find_what_they_do_there() {
     }
     // Unsupported filters cause an error instead of other results.
     for query in [
-        "type:diff needle",
+        "type:diff after:someday needle",
         "author:ann needle",
         "patternType:structural needle(:[x])",
         "repo:has.owner(ann) needle",
@@ -276,7 +276,7 @@ fn src_search_is_answered_in_graphql() {
     assert!(page.starts_with("/r/owner/open/-/file/src/a.rs?rev="), "{page}");
     assert_eq!(ask(document, "needle")["data"]["search"]["results"]["resultCount"], 3);
 
-    let refused = ask(document, "type:diff needle");
+    let refused = ask(document, "author:ann needle");
     assert_eq!(refused["data"]["search"]["results"]["alert"]["title"], "Unable To Process Query");
     let other = ask("query { currentUser { username } }", "needle");
     assert!(other["errors"][0]["message"].is_string() && other["data"].is_null(), "{other}");
