@@ -33,6 +33,20 @@ fn init_bare(git_dir: &Path) -> Result<()> {
     Ok(())
 }
 
+fn commit_on_head(git_dir: &Path, message: &str) -> Result<FastImport> {
+    let branch = git(git_dir, &["symbolic-ref", "HEAD"])?.trim().to_owned();
+    let mut import = FastImport::start(git_dir)?;
+    import.commit(&branch, message, true)?;
+    Ok(import)
+}
+
+/// Adds a commit to `git_dir` that replaces the content of one file by a line.
+pub(crate) fn commit_line(git_dir: &Path, line: &str) -> Result<()> {
+    let mut import = commit_on_head(git_dir, line)?;
+    import.file(Path::new("benchmark.txt"), format!("{line}\n").as_bytes())?;
+    import.finish()
+}
+
 /// Adds a commit to `git_dir` that appends a line with `token` to `count` files, like a push.
 pub(crate) fn commit_changes(
     corpus: &Corpus,
@@ -41,9 +55,7 @@ pub(crate) fn commit_changes(
     token: &str,
     random: &mut Random,
 ) -> Result<()> {
-    let branch = git(git_dir, &["symbolic-ref", "HEAD"])?.trim().to_owned();
-    let mut import = FastImport::start(git_dir)?;
-    import.commit(&branch, token, true)?;
+    let mut import = commit_on_head(git_dir, token)?;
     let mut changed = BTreeSet::new();
     for _ in 0..MOST_TRIES {
         if changed.len() == count {

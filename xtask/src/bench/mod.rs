@@ -10,6 +10,7 @@ mod crowds;
 mod definitions;
 pub(crate) mod engines;
 mod forge;
+mod history;
 pub(crate) mod http;
 mod imports;
 mod indexing;
@@ -78,6 +79,8 @@ enum Instead {
     Definitions(definitions::Options),
     /// A real Gitea with many small repositories, connected and followed
     Forge(forge::Options),
+    /// Searches of the history of real repositories, compared with git
+    History(history::Options),
     /// Many issues, read from a forge and searched
     Issues(issues::Options),
     /// Definitions and references in given folders, compared with those of compilers
@@ -167,6 +170,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         Some(Instead::Agents(options)) => agents::run(options),
         Some(Instead::Definitions(options)) => definitions::run(options),
         Some(Instead::Forge(options)) => forge::run(options),
+        Some(Instead::History(options)) => history::run(options),
         Some(Instead::Issues(options)) => issues::run(options),
         Some(Instead::Navigation(options)) => navigation::run(options),
         Some(Instead::Traces(options)) => traces::run(options),
