@@ -8,10 +8,9 @@ use super::builder::Builder;
 use super::languages::{self, Rules};
 use super::model::{Expr, Occurrence, ParsedFile, ROOT, ScopeKind, Space, UNKNOWN};
 use crate::extractor::{check_size, component};
-use crate::grammar::{Grammar, Strategy};
+use crate::grammar::Grammar;
 use crate::highlight::{self, Style};
 use crate::languages::Language;
-use crate::outline::rust;
 use crate::{Extractor, Limits, Symbol, SymbolError, SymbolKind, grammars};
 
 /// Larger files are not parsed.
@@ -53,18 +52,13 @@ type Source<'a> = (&'static Rules, &'static Grammar, Cow<'a, [u8]>);
 
 /// Returns the text for a language's reader, in which every byte keeps its position.
 fn source(language: Language, content: &[u8]) -> Option<Source<'_>> {
-    let (grammar, text) = match grammars::for_language(language) {
-        Some(grammar) if matches!(grammar.strategy, Strategy::UnwrapRustMacros) => {
-            (grammar, rust::unwrap_macros(content).text)
-        }
-        Some(grammar) => (grammar, Cow::Borrowed(content)),
-        None if component::is_component(language) => {
-            let scripts = component::Scripts::of(content);
-            (scripts.grammar, Cow::Owned(scripts.text))
-        }
-        None => return None,
-    };
-    Some((languages::for_grammar(grammar.name())?, grammar, text))
+    if component::is_component(language) {
+        let component::Scripts { grammar, text } = component::Scripts::of(content);
+        return Some((languages::for_grammar(grammar.name())?, grammar, Cow::Owned(text)));
+    }
+    let grammar = grammars::for_language(language)?;
+    let rules = languages::for_grammar(grammar.name())?;
+    Some((rules, grammar, (rules.prepare)(content)))
 }
 
 fn text<'a>(content: &'a [u8], range: &Range<u32>) -> Option<&'a str> {
@@ -75,12 +69,25 @@ fn text<'a>(content: &'a [u8], range: &Range<u32>) -> Option<&'a str> {
 
 /// Defines the symbols that the reader has missed. They replace what it took their names for.
 fn add_symbols(builder: &mut Builder<'_>, content: &[u8], symbols: &[Symbol]) {
-    let defined: HashSet<u32> = builder.file.bindings.iter().filter_map(|it| it.start).collect();
-    let is_missed = |it: &&Symbol| it.kind != SymbolKind::Impl && !defined.contains(&it.name.start);
+    let file = &builder.file;
+    let defined: HashMap<_, _> =
+        file.bindings.iter().filter_map(|it| Some((it.start?, it.value))).collect();
+    let has_namespaces = file.rules.has_namespaces;
+    let is_missed = |it: &&Symbol| match it.kind {
+        SymbolKind::Impl => false,
+        // Readers take these for uses.
+        SymbolKind::Constructor | SymbolKind::Namespace if has_namespaces => false,
+        _ => !defined.contains_key(&it.name.start),
+    };
     let starts: HashSet<u32> = symbols.iter().filter(is_missed).map(|it| it.name.start).collect();
     builder.file.occurrences.retain(|it| !starts.contains(&it.start));
     let mut scopes = HashMap::new();
     let mut scope_of = |builder: &mut Builder<'_>, symbol: &Symbol| {
+        if let Some(Expr::Object(scope)) =
+            defined.get(&symbol.name.start).map(|&it| builder.file.expr(it))
+        {
+            return *scope;
+        }
         *scopes.entry(symbol.name.start).or_insert_with(|| {
             builder.inside(ScopeKind::Type, |builder| {
                 builder.name_scope(text(content, &symbol.name).unwrap_or_default());

@@ -1,5 +1,9 @@
 //! C and C++. Macros are not expanded. Definitions in included headers are preferred to others of the same name.
 
+use std::borrow::Cow;
+use std::sync::LazyLock;
+
+use regex::bytes::Regex;
 use tree_sitter::Node;
 
 use super::{DEFAULT, Members, Reach, Rules};
@@ -21,6 +25,9 @@ pub(super) static RULES: Rules = Rules {
     extensions_reach: Reach::Repository,
     has_namespaces: true,
     has_overloads: true,
+    prepare: blank_annotations,
+    // A macro can open a namespace, and a header can have `using namespace`.
+    global: |resolver, from, query| resolver.in_any_namespace(from, query),
     // A `static` function in a header belongs to every file that includes it.
     shares_private: |user, owner| {
         user == owner || !matches!(extension(&owner.path), "c" | "cc" | "cpp" | "cxx")
@@ -32,6 +39,27 @@ const TYPE: Space = Space::TYPE;
 const VALUE: Space = Space::VALUE;
 /// Limit on the headers of one file that are searched first.
 const MAX_INCLUDES: usize = 64;
+
+/// Blanks the usual macros that stand for attributes, which the grammars cannot parse.
+fn blank_annotations(content: &[u8]) -> Cow<'_, [u8]> {
+    static ANNOTATION: LazyLock<Option<Regex>> = LazyLock::new(|| {
+        let alternatives = [
+            r"^[ \t]*#.*",
+            r"\b(?:class|struct)\s+([A-Z][A-Z0-9_]+(?:\([^()\n]*\))?)\s+\w+\s*(?:final\b|\{|:[^:])",
+            r"\b([A-Z_]*(?:GUARDED_BY|LOCKS_REQUIRED|LOCKS_EXCLUDED)\([^()\n]*\))",
+            r"\b([A-Z][A-Z0-9_]*_(?:API|EXPORT|INLINE)|asmlinkage|noinline|notrace)[ \t]+\w",
+            r"\b(__(?:always_inline|cold|exit|force|init|initconst|initdata|iomem|maybe_unused|must_check|packed|percpu|rcu|read_mostly|ro_after_init|sched|user|weak))\b",
+        ];
+        Regex::new(&format!("(?m-u){}", alternatives.join("|"))).ok()
+    });
+    let mut text = Cow::Borrowed(content);
+    for found in ANNOTATION.iter().flat_map(|it| it.captures_iter(content)) {
+        for annotation in found.iter().skip(1).flatten() {
+            text.to_mut()[annotation.range()].fill(b' ');
+        }
+    }
+    text
+}
 
 fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     match node.kind() {
@@ -294,9 +322,14 @@ fn define_function(
         if let Some(class) = class {
             b.enter(ScopeKind::Extension(class));
         }
+        // Without a type, it is a constructor or a macro. That of GoogleTest makes a method of its first argument.
+        if matches!(b.text(own), "TEST_F" | "TEST_P") {
+            let fixture =
+                b.lookup(b.text(signature.field("parameters").first()), TYPE, node.start_byte());
+            b.enter(ScopeKind::Extension(fixture));
+        }
         let value = function(b, signature, result, Some(node));
-        let is_constructor = node.field("type").is_none() && b.is_in_type();
-        if is_constructor {
+        if node.field("type").is_none() {
             b.name(own.filter(|it| it.is("identifier")), TYPE);
         } else if own.is_some_and(|it| it.kind().ends_with("identifier")) {
             let binding = b.define(own, Some(Function), VALUE, value);

@@ -15,6 +15,8 @@ pub(super) static RULES: Rules = Rules {
     members: Members::Implicit,
     has_namespaces: true,
     has_overloads: true,
+    // A `global using` can be in any file.
+    global: |resolver, from, query| resolver.in_any_namespace(from, query),
     ..DEFAULT
 };
 

@@ -11,6 +11,7 @@ mod ruby;
 mod rust;
 mod typescript;
 
+use std::borrow::Cow;
 use std::sync::{Arc, LazyLock, OnceLock};
 
 use regex::bytes::Regex;
@@ -42,6 +43,8 @@ pub(crate) struct Rules {
     pub(crate) grammars: &'static [&'static str],
     /// Of the files in which definitions are searched.
     pub(crate) extensions: &'static [&'static str],
+    /// Makes a text easier to parse. Every byte keeps its position.
+    pub(crate) prepare: fn(&[u8]) -> Cow<'_, [u8]>,
     /// Records the scopes, bindings and names in a node, and returns its expression.
     pub(crate) read: fn(&mut Builder<'_>, Node<'_>) -> ExprId,
     pub(crate) prelude: &'static str,
@@ -88,6 +91,7 @@ pub(crate) enum Reach {
 const DEFAULT: Rules = Rules {
     grammars: &[],
     extensions: &[],
+    prepare: |content| Cow::Borrowed(content),
     read: |builder, node| builder.read_parts(node),
     prelude: "",
     members: Members::Nowhere,

@@ -3,10 +3,10 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::{FileNo, MAX_LATE_STEPS, Place, Resolver};
+use super::{FileNo, MAX_LATE_STEPS, Meaning, Place, Query, Resolver};
 use crate::navigation::files::{FileId, Paths, Search, folder, is_for_other_platform};
 use crate::navigation::languages::Rules;
-use crate::navigation::model::{Binding, ParsedFile, Role, Scope};
+use crate::navigation::model::{Binding, ParsedFile, Role, Scope, ScopeKind};
 
 /// Files that are read for one search.
 const MAX_CANDIDATES: usize = 12;
@@ -208,6 +208,17 @@ impl Resolver<'_> {
                     .then_some(file)
             })
         })
+    }
+
+    /// Guesses that a name means a definition in any namespace, as other files can make that visible.
+    pub(crate) fn in_any_namespace(&mut self, from: FileNo, query: Query<'_>) -> Meaning {
+        let files = self.search(from, Wanted::defining(query.name, &Paths::Any));
+        let places = files.iter().flat_map(|&file| {
+            self.definitions_in(file, query.name, |_, it, scope| {
+                scope.kind == ScopeKind::Module && it.space.meets(query.space) && !it.is_private
+            })
+        });
+        self.among(places.collect(), query).doubted().found_or(|| Meaning::External)
     }
 
     /// Returns the definitions and declarations of a name in any scope of a file.

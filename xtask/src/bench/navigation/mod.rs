@@ -67,7 +67,9 @@ fn oracle(root: &Path, folder: &Path) -> Result<PathBuf> {
     let lines = children::output_bytes(
         Command::new(go).current_dir(folder).arg("run").arg(root.join(GO_ORACLE)),
     )?;
-    let file = paths::cache()?.join("navigation-oracle.tsv");
+    let cache = paths::cache()?;
+    fs::create_dir_all(&cache)?;
+    let file = cache.join("navigation-oracle.tsv");
     fs::write(&file, lines).with_context(|| format!("cannot write {}", file.display()))?;
     Ok(file)
 }

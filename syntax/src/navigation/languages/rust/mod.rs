@@ -18,6 +18,7 @@ use patterns::bind;
 pub(super) static RULES: Rules = Rules {
     grammars: &["Rust"],
     extensions: &["rs"],
+    prepare: |content| crate::outline::rust::unwrap_macros(content).text,
     read,
     prelude: include_str!("../../preludes/rust.txt"),
     extensions_reach: Reach::Repository,
