@@ -20,6 +20,7 @@ mod load;
 mod machine;
 mod measure;
 mod navigation;
+mod navigation_latency;
 mod patterns;
 mod plot;
 mod push;
@@ -85,6 +86,8 @@ enum Instead {
     Issues(issues::Options),
     /// Definitions and references in given folders, compared with those of compilers
     Navigation(navigation::Options),
+    /// Time of definitions and references for the most common names of a repository on a running server
+    NavigationLatency(navigation_latency::Options),
     /// First pages with and without traces
     Traces(traces::Options),
 }
@@ -173,6 +176,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         Some(Instead::History(options)) => history::run(options),
         Some(Instead::Issues(options)) => issues::run(options),
         Some(Instead::Navigation(options)) => navigation::run(options),
+        Some(Instead::NavigationLatency(options)) => navigation_latency::run(options),
         Some(Instead::Traces(options)) => traces::run(options),
         None => measure(&options.measure),
     }
