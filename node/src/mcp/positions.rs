@@ -31,22 +31,13 @@ pub async fn at(
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
     let position = position(arguments)?;
-    let mut find = async |lookup, is_wanted: bool| {
-        let mut found = Navigation::default();
-        if is_wanted {
-            found = ask(api, Call::position(lookup, &position)).await?;
-            found.skipped.iter().for_each(|gap| answer.gap(gap.message.clone()));
-        }
-        if is_wanted && found.name.is_none() {
-            let PositionParameters { line, name, .. } = &position;
-            let name = name.as_deref().unwrap_or_default();
-            return Err(Failure(format!("the code of line {line} has no name `{name}`")));
-        }
-        Ok(found)
-    };
-    let definitions = find(Lookup::Definitions, task == Task::Definitions).await?;
-    let uses = find(Lookup::References, task == Task::References || arguments.then().is_some());
-    let uses = uses.await?;
+    let (mut definitions, mut uses) = (Navigation::default(), Navigation::default());
+    if task == Task::Definitions {
+        definitions = find(api, Lookup::Definitions, &position, &mut answer).await?;
+    }
+    if task == Task::References || arguments.then().is_some() {
+        uses = find(api, Lookup::References, &position, &mut answer).await?;
+    }
     if let Some(hover) = definitions.hover.as_ref().filter(|_| definitions.results.is_empty()) {
         answer.heading(hover.clone());
     }
@@ -71,6 +62,21 @@ pub async fn at(
     Ok(answer.whole())
 }
 
+async fn find(
+    api: &impl Api,
+    lookup: Lookup,
+    position: &PositionParameters,
+    answer: &mut Answer,
+) -> Result<Navigation, Failure> {
+    let found: Navigation = ask(api, Call::position(lookup, position)).await?;
+    found.skipped.iter().for_each(|gap| answer.gap(gap.message.clone()));
+    if found.name.is_none() && found.complete {
+        let (line, name) = (position.line, position.name.as_deref().unwrap_or_default());
+        return Err(Failure(format!("the code of line {line} has no name `{name}`")));
+    }
+    Ok(found)
+}
+
 fn position(arguments: &Arguments) -> Result<PositionParameters, Failure> {
     if arguments.text("filter").is_some() {
         return Err(Failure("give `at` or `filter`, not both".to_owned()));
@@ -82,7 +88,7 @@ fn position(arguments: &Arguments) -> Result<PositionParameters, Failure> {
     Ok(PositionParameters {
         rev: arguments.text("revision").map(str::to_owned),
         name: Some(name),
-        context: u32::try_from(arguments.context()).ok(),
+        context: Some(arguments.context() as u32),
         ..line
     })
 }

@@ -64,10 +64,7 @@ impl Default for Navigator {
 
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "it only describes")]
-enum Responses {
-    /// The places of the name.
-    #[response(status = 200)]
-    Found(#[to_schema] Navigation),
+enum LookupErrors {
     /// A parameter is wrong, or the position is outside of the file.
     #[response(status = 400, content_type = "application/problem+json")]
     Invalid(#[to_schema] ProblemBody),
@@ -88,7 +85,7 @@ enum Responses {
     path = "/api/v1/definitions",
     tag = "navigation",
     params(PositionParameters),
-    responses(Responses)
+    responses((status = 200, body = Navigation), LookupErrors)
 )]
 pub async fn definitions(
     State(state): State<Arc<AppState>>,
@@ -105,7 +102,7 @@ pub async fn definitions(
     path = "/api/v1/references",
     tag = "navigation",
     params(PositionParameters),
-    responses(Responses)
+    responses((status = 200, body = Navigation), LookupErrors)
 )]
 pub async fn references(
     State(state): State<Arc<AppState>>,
@@ -122,7 +119,7 @@ pub async fn references(
     path = "/api/v1/implementations",
     tag = "navigation",
     params(PositionParameters),
-    responses(Responses)
+    responses((status = 200, body = Navigation), LookupErrors)
 )]
 pub async fn implementations(
     State(state): State<Arc<AppState>>,
