@@ -72,7 +72,9 @@ impl CommitViews {
                 loaded.alive = Arc::new(loaded.live.union(loaded.entry.documents));
             }
         }
-        let gap = |(id, state)| Some((*id, gap(state, commits.manifest.repositories.get(id))?));
+        let gap = |(id, state): (&RepositoryId, &RepositoryState)| {
+            Some((*id, gap(state, commits.manifest.repositories.get(id))?))
+        };
         Snapshot {
             past: Default::default(),
             manifest: Manifest { stamp: stamp(code, commits), ..code.manifest.clone() },
