@@ -198,7 +198,7 @@ impl NewCommit {
         if self.committer != self.author {
             people = format!("{people}\n{}", person(&self.committer));
         }
-        let path = [&key, people.as_bytes()].concat();
+        let path = [&key[..], people.as_bytes()].concat();
         let message =
             CommitDocument { path, id: self.id, text: self.message.as_bytes(), facts: plain };
         let files = self.files.iter().map(move |file| {

@@ -366,12 +366,12 @@ impl Compiled {
     pub(crate) fn plan_text(&self) -> String {
         let lines = self.atoms.iter().map(|atom| {
             let scope = match (&atom.symbol, atom.in_content, atom.in_path) {
-                _ if let Some(field) = atom.field => field.as_str(),
                 (Some(_), ..) => "symbol",
                 (None, true, true) => "content or path",
                 (None, true, false) => "content",
                 (None, false, _) => "path",
             };
+            let scope = atom.field.map_or(scope, Field::as_str);
             let text = match &atom.pattern.matcher {
                 Matcher::Literal(text) => format!("{text:?}"),
                 Matcher::Regex(source) => format!("/{source}/"),
