@@ -11,6 +11,7 @@ use std::error::Error;
 use std::path::Path;
 use std::{env, fs};
 
+use aeterna_syntax::SymbolKind;
 use aeterna_syntax::navigation::{
     Confidence, FileId, Files, Limits, Paths, Resolver, Search, Target,
 };
@@ -161,10 +162,13 @@ impl Bench {
             mentions: None,
             paths: &Paths::Any,
             extensions: &[],
-            limit: 1,
+            limit: 64,
         };
-        let file = self.memory.file(self.memory.find(&search).first()?)?;
-        Some((file.id.clone(), file.symbols(name).next()?))
+        self.memory.find(&search).into_iter().find_map(|id| {
+            let symbol =
+                self.memory.file(&id)?.symbols(name).find(|it| it.kind != SymbolKind::Impl)?;
+            Some((id, symbol.name.start))
+        })
     }
 
     fn score_references(

@@ -128,3 +128,10 @@ fn the_regex_of_a_search_matches_the_same_paths() {
         }
     }
 }
+
+#[test]
+fn a_type_is_found_among_many_files_with_its_methods() {
+    let methods =
+        (0..30).map(|n| format!("--- m{n}.go\npackage a\nfunc (c *«a»Client) M{n}() {{}}\n"));
+    crate::check(&(methods.collect::<String>() + "--- z.go\npackage a\ntype ‹a›Client struct{}"));
+}

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use aeterna_syntax::languages::{Language, detect};
 use aeterna_syntax::navigation::{FileId, Files, ParsedFile, Search, distance};
-use aeterna_syntax::{Extractor, Limits, Symbol, SymbolKind};
+use aeterna_syntax::{Extractor, Limits, Symbol};
 
 pub struct File {
     pub id: FileId,
@@ -20,17 +20,14 @@ impl File {
         detect(self.id.path.as_bytes(), self.text.as_bytes())
     }
 
-    /// Returns the starts of the symbols with a name.
-    pub fn symbols<'a>(&'a self, name: &'a str) -> impl Iterator<Item = u32> + 'a {
+    pub fn symbols<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Symbol> {
         let extract =
             |it| Extractor::new().extract(it, self.text.as_bytes(), &Limits::default()).ok();
         let symbols =
             self.symbols.get_or_init(|| self.language().and_then(extract).unwrap_or_default());
-        let named = symbols.iter().filter(move |it| {
-            it.kind != SymbolKind::Impl
-                && self.text.get(it.name.start as usize..it.name.end as usize) == Some(name)
-        });
-        named.map(|it| it.name.start)
+        symbols.iter().filter(move |it| {
+            self.text.get(it.name.start as usize..it.name.end as usize) == Some(name)
+        })
     }
 }
 

@@ -28,9 +28,11 @@ const ANY: Space = Space::ANY;
 
 fn global(resolver: &mut Resolver<'_>, from: FileNo, query: Query<'_>) -> Meaning {
     let paths = Paths::Folder(folder(&resolver.id(from).path).to_owned());
-    let mut files = resolver.search(from, Wanted::defining(query.name, &paths));
-    files.retain(|&file| resolver.parsed(file).package == resolver.parsed(from).package);
-    resolver.in_files(&files, query).found_or(|| Meaning::External)
+    let is_same_package =
+        |it: &mut Resolver<'_>, file| it.parsed(file).package == it.parsed(from).package;
+    resolver
+        .in_files(from, Wanted::defining(query.name, &paths), query, is_same_package)
+        .found_or(|| Meaning::External)
 }
 
 /// Returns the folder of the nearest `go.mod`, and the import path that it declares.
@@ -87,9 +89,8 @@ fn package_member(
             mentions: Some(package_name(import)).filter(|_| everywhere),
             ..Wanted::defining(query.name, paths)
         };
-        let mut files = resolver.search(from, wanted);
-        files.retain(|&file| is_imported_as(resolver, file, import));
-        let meaning = resolver.in_files(&files, query);
+        let meaning =
+            resolver.in_files(from, wanted, query, |it, file| is_imported_as(it, file, import));
         if meaning.is_found() {
             return meaning;
         }

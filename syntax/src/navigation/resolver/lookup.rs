@@ -581,14 +581,4 @@ impl Resolver<'_> {
     pub(crate) fn is_builtin(&mut self, from: FileNo, query: Query<'_>) -> bool {
         self.prelude(from).is_some_and(|it| !self.parsed(it).named_in(ROOT, query.name).is_empty())
     }
-
-    /// Looks at the top-level definitions of some files.
-    pub(crate) fn in_files(&self, files: &[FileNo], query: Query<'_>) -> Meaning {
-        let places = files.iter().flat_map(|&file| {
-            self.definitions_in(file, query.name, |_, it, _| {
-                it.scope == ROOT && it.space.meets(query.space)
-            })
-        });
-        self.among(places.collect(), query)
-    }
 }

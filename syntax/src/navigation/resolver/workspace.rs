@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{FileNo, MAX_LATE_STEPS, Meaning, Place, Query, Resolver};
 use crate::navigation::files::{FileId, Paths, Search, folder, is_for_other_platform};
 use crate::navigation::languages::Rules;
-use crate::navigation::model::{Binding, ParsedFile, Role, Scope, ScopeKind};
+use crate::navigation::model::{Binding, ParsedFile, ROOT, Role, Scope, ScopeKind};
 
 /// Files that are read for one search.
 const MAX_CANDIDATES: usize = 12;
@@ -133,7 +133,7 @@ impl Resolver<'_> {
     /// Searches without reading the results. Unless paths are listed, only files of the same language match.
     pub(crate) fn find(&mut self, from: FileNo, wanted: Wanted<'_>) -> Rc<[FileId]> {
         let Wanted { everywhere, defines, mentions, paths } = wanted;
-        if self.is_prelude(from) {
+        if self.is_prelude(from) || [defines, mentions].contains(&Some("")) {
             return Rc::default();
         }
         let near = self.id(from).clone();
@@ -208,6 +208,30 @@ impl Resolver<'_> {
                     .then_some(file)
             })
         })
+    }
+
+    /// Looks at the top-level definitions of the wanted files that `is_allowed` keeps. Files that only extend a type
+    /// have its name as a symbol too, so more are read until one defines it.
+    pub(crate) fn in_files(
+        &mut self,
+        from: FileNo,
+        wanted: Wanted<'_>,
+        query: Query<'_>,
+        is_allowed: impl Fn(&mut Self, FileNo) -> bool,
+    ) -> Meaning {
+        let mut places = Vec::new();
+        for chunk in self.find(from, wanted).chunks(MAX_CANDIDATES) {
+            for id in chunk {
+                let Some(file) = self.load(id).filter(|&file| is_allowed(self, file)) else {
+                    continue;
+                };
+                places.extend(self.definitions_in(file, query.name, |_, it, _| it.scope == ROOT));
+            }
+            if !places.is_empty() {
+                break;
+            }
+        }
+        self.among(places, query)
     }
 
     /// Guesses that a name means a definition in any namespace, as other files can make that visible.
