@@ -2,6 +2,7 @@
 
 mod generated;
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
@@ -30,10 +31,23 @@ fn found(answer: &Value) -> Vec<String> {
     results(answer).iter().map(line).collect()
 }
 
-/// Returns the first complete answer.
+/// Repeats an attempt until it has a result.
+fn eventually<T>(attempt: impl Fn() -> Option<T>) -> T {
+    let result = RefCell::new(None);
+    wait_until(|| {
+        result.replace(attempt());
+        result.borrow().is_some()
+    });
+    result.into_inner().unwrap()
+}
+
+/// Returns `None` while a history is being read, or if the cursor has expired as a shard has moved.
+fn complete(reply: &Reply) -> Option<Value> {
+    (reply.status != 410).then(|| answer(reply)).filter(|answer| answer["complete"] == true)
+}
+
 fn when_read(search: impl Fn() -> Reply) -> Value {
-    wait_until(|| answer(&search())["complete"] == true);
-    answer(&search())
+    eventually(|| complete(&search()))
 }
 
 fn all(server: &Server, query: &str) -> Value {
@@ -116,13 +130,15 @@ fn matched_lines(answer: &Value, word: &str) -> BTreeSet<String> {
 }
 
 fn pages(search: impl Fn(&str) -> Reply) -> Vec<String> {
-    let (mut listed, mut cursor) = (Vec::new(), String::new());
-    loop {
-        let page = answer(&search(&format!("&pageSize=97&chunks=false{cursor}")));
-        listed.extend(found(&page));
-        let Some(next) = page["nextCursor"].as_str() else { return listed };
-        cursor = format!("&cursor={}", escape(next));
-    }
+    eventually(|| {
+        let (mut listed, mut cursor) = (Vec::new(), String::new());
+        loop {
+            let page = complete(&search(&format!("&pageSize=97&chunks=false{cursor}")))?;
+            listed.extend(found(&page));
+            let Some(next) = page["nextCursor"].as_str() else { return Some(listed) };
+            cursor = format!("&cursor={}", escape(next));
+        }
+    })
 }
 
 fn sync(server: &Server) {
@@ -135,7 +151,7 @@ fn compare_diffs(server: &Server, git: &Git) {
     for (query, arguments) in [
         ("", &["--all"][..]),
         ("theta_1", &["--all", "-Gtheta_1"]),
-        ("gamma_2 rev:side", &["side", "-GGamma_2"]),
+        ("gamma_2 rev:side", &["heads/side", "-GGamma_2"]),
         ("case:yes gamma", &["--all", "-Ggamma"]),
         (r"/^let eta_\d*7 =/", &["--all", "-G^let eta_[0-9]*7 ="]),
         (r"/9\(with.*;$/", &["--all", r"-G9\(with.*;$"]),
