@@ -131,7 +131,9 @@ fn commits_of_hidden_repositories_do_not_exist() {
 #[test]
 fn every_node_searches_a_commit_of_a_repository_in_parts() {
     let git = shop();
-    let cluster = Cluster::start(2, &["cluster.part_bytes=512"]);
+    git.write("filler", "x\n".repeat(1_000).as_bytes());
+    git.commit("Outgrow a shard");
+    let cluster = Cluster::start(2, &["cluster.part_bytes=1024"]);
     cluster.settled(0, 2);
     cluster.add_whole(0, &git.url());
     let repository = cluster.get(0, "/api/v1/repos/owner%2Fshop").json();

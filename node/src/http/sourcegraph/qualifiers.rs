@@ -96,6 +96,7 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
         ("context", "global") | ("index", "yes" | "only") | ("stable", _) | ("patterntype", _) => {
             Ok(all)
         }
+        ("type", "diff" | "commit") => Ok(Meaning::Option(format!("type:{lower}"))),
         ("type" | "select" | "timeout", _) => {
             let option = format!("{name}:{}", in_quotes(value));
             understood(&option)?;
