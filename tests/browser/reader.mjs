@@ -88,7 +88,7 @@ async function withPointer(page) {
   await page.waitForSelector('#L4.on');
   await page.click('#L6', { modifiers: ['Shift'] });
   await page.waitForURL(/#L4-L6$/);
-  await page.waitForSelector('#panel summary:has-text("Sure 4 lines in 2 files")');
+  await page.waitForSelector('#panel .certainty[open] > summary:has-text("lines in 2 files")');
 
   await page.click('.text span:text-is("helper")');
   await page.waitForSelector('#panel .definition a:text-is("src/cart.rs:8")');

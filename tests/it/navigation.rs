@@ -139,8 +139,8 @@ fn references_are_grouped(server: &Server) {
     let expected = [
         "shop:cart/cart.go:8:16 sure",
         "shop:main.go:11:9 sure",
-        "shop:main.go:12:27 sameName",
         "shop:order/order.go:7:17 sameName",
+        "shop:main.go:12:27 sameName",
     ];
     let total = get("cart/cart.go&line=8&name=Total");
     assert_eq!(

@@ -97,6 +97,7 @@ fn push(server: &Server, git: &Git, path: &str, text: &str) {
 fn an_index_is_exact_until_a_file_changes() {
     let (git, folder) = (shop(), tempfile::tempdir().unwrap());
     let (data, file) = (folder.path().join("data"), folder.path().join("index.scip"));
+    std::fs::create_dir(&data).unwrap();
     let server = Server::start_in(&data, &ServerOptions::default());
     server.add_whole(&git.url());
     assert_eq!(server.get(&target("definitions", DOG)).json()["exact"], false);
