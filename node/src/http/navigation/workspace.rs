@@ -155,7 +155,8 @@ impl Workspace {
         format!("repo:{} rev:{}", quoted(&root.repository.name), quoted(&root.revision))
     }
 
-    /// Returns the qualifiers that select the default branches of all other repositories.
+    /// Returns the qualifiers that select the default branches of the repositories other than this
+    /// root and the first one.
     pub fn outside(&self, root: u32) -> String {
         let [home, other] = [HOME, root].map(|one| quoted(&self.root(one).repository.name));
         let other = if root == HOME { String::new() } else { format!(" -repo:{other}") };
@@ -321,22 +322,26 @@ pub fn folder_of(path: &str) -> Option<String> {
 impl Files for Workspace {
     fn find(&self, search: &Search<'_>) -> Vec<FileId> {
         let near = search.near;
-        let scope =
-            if search.everywhere { self.outside(near.root) } else { self.within(near.root) };
         let has_symbols =
             search.everywhere || self.root(near.root).repository.symbols == Readiness::Ready;
-        let mut terms = vec![scope];
+        let mut terms = Vec::new();
         terms.extend(search.defines.map(if has_symbols { symbol } else { word }));
         terms.extend(search.mentions.map(word));
-        if terms.len() == 1 {
+        if terms.is_empty() {
             terms.push("type:path".to_owned());
         }
         let paths = Some(search.path_regex()).filter(|paths| !paths.is_empty());
         terms.extend(paths.map(|paths| format!("path:{}", in_slashes(&paths))));
-        let query = terms.join(" ");
-        let Found { mut files, has_more } = self.search(&query, NEAREST_AMONG);
+        let terms = terms.join(" ");
+        let find = |scope: &str| self.search(&format!("{scope} {terms}"), NEAREST_AMONG);
+        let scope =
+            if search.everywhere { self.outside(near.root) } else { self.within(near.root) };
+        let Found { mut files, has_more } = find(&scope);
+        if search.everywhere && near.root != HOME {
+            files.extend(find(&self.within(HOME)).files);
+        }
         if let Some(folder) = folder_of(&near.path).filter(|_| has_more && !search.everywhere) {
-            files.extend(self.search(&format!("{query} {folder}"), NEAREST_AMONG).files);
+            files.extend(find(&format!("{scope} {folder}")).files);
         }
         files.sort_by_cached_key(|file| (distance(&near.path, &file.path), file.clone()));
         files.dedup();
