@@ -40,6 +40,7 @@ pub static PAGES: &[Page] = pages![
     "http-api"
     "kubernetes"
     "languages"
+    "navigation-accuracy"
     "navigation"
     "observability"
     "packages"

@@ -98,7 +98,7 @@ pub const SECTIONS: &[Section] = &[
         ("author:alice type:file foo", r#"(and (author ~ "alice") (text "foo"))"#),
         (r#"after:"2026-01-01" foo"#, r#"(and (updated 1767225600..*) (text "foo"))"#),
         ("since:30d foo", "error unknown-qualifier at 0..9, write after:30d foo"),
-        (r#"message:"fix" foo"#, "error unknown-qualifier at 0..13"),
+        (r#"message:"fix" foo"#, r#"error unknown-qualifier at 0..13, write type:commit message:"fix" foo"#),
         ("repohasfile:go.mod foo", "error unknown-qualifier at 0..18"),
         (r#"content:"a:b""#, r#"(content "a:b")"#),
         ("index:only foo", "error unknown-qualifier at 0..10, write foo"),
