@@ -164,8 +164,12 @@ fn a_running_node_recovers_the_cluster_when_the_lost_voters_are_named() {
         status["nodes"].as_array().unwrap().iter().filter(dead).count() == 2
             && status["raft"]["leader"].is_null()
     });
-    let advice = "`aeterna cluster recover --lost node-2 --lost node-3`";
-    assert!(status["reasons"].to_string().contains(advice), "{status}");
+    // Voters are listed in the order in which they joined, and the nodes start at the same time.
+    let voters = status["raft"]["voters"].as_array().unwrap().iter().filter_map(Value::as_str);
+    let lost: Vec<&str> = voters.filter(|name| *name != "node-1").collect();
+    assert!(matches!(lost[..], ["node-2", "node-3"] | ["node-3", "node-2"]), "{status}");
+    let advice = format!("`aeterna cluster recover --lost {}`", lost.join(" --lost "));
+    assert!(status["reasons"].to_string().contains(&advice), "{status}");
     assert_eq!(cluster.metric(0, "code_search_raft_has_leader"), Some(0.0));
     for (flags, why) in [
         (&["--lost", "node-1", "--lost", "node-2", "--lost", "node-3"][..], "node-1 still runs"),
