@@ -7,12 +7,27 @@ const box = $('#q');
 // The server may be below a path of its host.
 const home = $('.home')?.getAttribute('href') ?? '/';
 const pageOf = (query) => (query.trim() ? `${home}search?q=${encodeURIComponent(query)}` : home);
+const isPlain = (click) => !(click.ctrlKey || click.metaKey || click.shiftKey || click.altKey);
 
 /** Makes an element. Strings among its children become text. */
 function make(tag, properties, ...children) {
   const element = Object.assign(document.createElement(tag), properties);
   element.append(...children);
   return element;
+}
+
+/** Browsers may refuse to store anything; settings then last as long as the page. */
+const settings = new Map();
+
+/** Returns a setting of this browser, after changing it if a value is given. */
+function setting(name, value) {
+  if (value !== undefined) settings.set(name, value);
+  try {
+    if (value !== undefined) localStorage.setItem(`reader.${name}`, value);
+    return localStorage.getItem(`reader.${name}`);
+  } catch {
+    return settings.get(name);
+  }
 }
 
 /** Runs a function once nothing has called for it for so many milliseconds. */

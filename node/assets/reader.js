@@ -18,16 +18,6 @@ const say = (text) => { $('#said').textContent = text; };
 const reader = $('.reader');
 const code = $('.reader .code');
 
-/** Browsers may refuse to store anything; settings then last as long as the page. */
-function setting(name, value) {
-  try {
-    if (value !== undefined) localStorage.setItem(`reader.${name}`, value);
-    return localStorage.getItem(`reader.${name}`);
-  } catch {
-    return value;
-  }
-}
-
 function address(link, parameters) {
   const url = new URL(link, location.href);
   for (const [name, value] of Object.entries(parameters)) url.searchParams.set(name, value);

@@ -2,7 +2,6 @@
 // app.js.
 
 const parse = (html) => new DOMParser().parseFromString(html, 'text/html').body;
-const isPlain = (click) => !(click.ctrlKey || click.metaKey || click.shiftKey || click.altKey);
 const say = (text) => { $('#said').textContent = text; };
 
 // Facets.

@@ -208,6 +208,32 @@ const journeys = {
     await page.waitForSelector('#total:has-text("31 files in")');
   },
 
+  /** The chosen file is shown beside the results. */
+  async preview(page) {
+    await page.goto(`${url}/search?q=often+(lang:python+OR+file:m17)`);
+    await page.click('#pane-toggle');
+    await page.waitForSelector('#pane mark:text-is("often")');
+    await page.click('.hit:has-text("till.py") .number[href$="#L6"]');
+    await page.waitForSelector('#pane:has(h2:has-text("till.py")) #L6.on');
+    await page.click('.hit h3 a:has-text("m17.rs")');
+    await page.waitForSelector('#pane:has(h2:has-text("m17.rs")) #L2.on');
+    assert.equal(new URL(page.url()).pathname, '/search');
+    assert.deepEqual(await barriersOf(page), []);
+
+    await page.goto(`${url}/search?q=needle+lang:rust`);
+    await page.waitForSelector('#pane .code');
+    await page.keyboard.press('j');
+    await page.keyboard.press('j');
+    const second = await page.locator('.hit h3 a:first-child').nth(1).textContent();
+    await page.waitForSelector(`#pane h2:has-text("${second}")`);
+    await page.keyboard.press('Enter');
+    await page.waitForSelector('.reader');
+    await page.goBack();
+    await page.waitForSelector('#pane .code');
+    await page.keyboard.press('p');
+    await page.waitForSelector('#pane', { state: 'detached' });
+  },
+
   /** All matches of a file appear where it stands. */
   async matches(page) {
     await page.goto(`${url}/search?q=often+(lang:python+OR+file:m1)`);

@@ -27,6 +27,7 @@ pub static COMMITS_STYLE: LazyLock<Asset> = asset!("commits.css", "text/css; cha
 pub static SCRIPT: LazyLock<Asset> = asset!("app.js", "text/javascript; charset=utf-8");
 pub static BOX_SCRIPT: LazyLock<Asset> = asset!("box.js", "text/javascript; charset=utf-8");
 pub static RESULTS_SCRIPT: LazyLock<Asset> = asset!("results.js", "text/javascript; charset=utf-8");
+pub static PANE_SCRIPT: LazyLock<Asset> = asset!("pane.js", "text/javascript; charset=utf-8");
 pub static ADMIN_STYLE: LazyLock<Asset> = asset!("admin.css", "text/css; charset=utf-8");
 pub static PREVIEW_STYLE: LazyLock<Asset> = asset!("preview.css", "text/css; charset=utf-8");
 pub static PREVIEW_SCRIPT: LazyLock<Asset> = asset!("preview.js", "text/javascript; charset=utf-8");
@@ -55,6 +56,7 @@ pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem
         &SCRIPT,
         &BOX_SCRIPT,
         &RESULTS_SCRIPT,
+        &PANE_SCRIPT,
         &ICON,
         &READER_STYLE,
         &READER_SCRIPT,

@@ -73,6 +73,7 @@ fn queries_are_typed_and_results_are_narrowed_in_a_browser() {
     server.add_whole(&git.url());
     travel("typing", &server, &[]);
     travel("results", &server, &[]);
+    travel("preview", &server, &[]);
 }
 
 #[test]

@@ -1,0 +1,101 @@
+// The pane beside the results that shows the chosen file. It uses the functions of app.js.
+
+/** Narrower windows have no room for it. */
+const isWide = matchMedia('(min-width: 60.01rem)');
+const fetchFile = latest();
+const pane = make('aside', { id: 'pane', ariaLabel: 'Preview' });
+const toggle = make('button', { type: 'button', id: 'pane-toggle', className: 'plain', title: 'Show files beside the results (p)' }, 'Preview');
+/** The address of the file in the pane, without a line. */
+let shown;
+
+const isOpen = () => pane.isConnected && isWide.matches;
+const fileLinkOf = (element) => element?.closest?.('.hit[data-commit]')?.querySelector('h3 a');
+
+function showNote(text) {
+  shown = undefined;
+  pane.replaceChildren(make('p', { className: 'dim' }, text));
+}
+
+/** Fills the pane from a file's own page, so that both show the same. */
+async function load(address, hit) {
+  const page = new DOMParser().parseFromString(await fetchFile(address), 'text/html');
+  const [style, code] = [$('main link[rel=stylesheet]', page), $('.code', page)];
+  if (style && !$('#pane-style')) {
+    const link = make('link', { id: 'pane-style', rel: 'stylesheet', href: style.getAttribute('href') });
+    await new Promise((done) => document.head.append(Object.assign(link, { onload: done, onerror: done })));
+  }
+  const name = `${$('h2 a', hit.closest('.group')).textContent}: ${$('h3 a', hit).textContent}`;
+  const heading = make('h2', {}, make('a', { href: address, title: 'Open the file' }, name));
+  pane.replaceChildren(heading, code ?? make('p', { className: 'dim' }, 'This file has no preview. Open it to see more.'));
+  $$('.numbers a', pane).forEach((number) => { number.href = `${address}#${number.id}`; });
+  shown = address;
+}
+
+/** Shows the file and the line of a link in a result. */
+async function show(link) {
+  const [address, line] = link.href.split('#');
+  try {
+    if (address !== shown) {
+      shown = undefined;
+      await load(address, link.closest('.hit'));
+    }
+  } catch (error) {
+    if (error.name !== 'AbortError') showNote(`Cannot show the file: ${error.message}`);
+    return;
+  }
+  $('.numbers .on', pane)?.classList.remove('on');
+  const number = line && document.getElementById(line);
+  if (!number) return;
+  number.classList.add('on');
+  // `scrollIntoView` would move the results too.
+  const code = $('.code', pane);
+  code.scrollTop += number.getBoundingClientRect().top - code.getBoundingClientRect().top - code.clientHeight / 3;
+}
+
+function showChosen() {
+  if (!isOpen()) return;
+  const link = fileLinkOf(document.activeElement) ?? fileLinkOf($('.hit[data-commit]'));
+  if (link) show(link);
+  else showNote('These results have no file to show.');
+}
+
+/** Puts the button and the pane into a page of results; the start page has neither. */
+function arrange() {
+  const [tools, isWanted] = [$('.tools'), setting('preview') === 'on'];
+  toggle.ariaPressed = String(isWanted);
+  if (tools && !tools.contains(toggle)) tools.append(toggle);
+  if (!tools || !isWanted) pane.remove();
+  else if (!pane.isConnected) $('#main').after(pane);
+}
+
+toggle.addEventListener('click', () => {
+  setting('preview', pane.isConnected ? 'off' : 'on');
+  arrange();
+  showChosen();
+});
+
+addEventListener('keydown', (event) => {
+  if (event.target.closest?.('input, textarea, select, dialog') || event.ctrlKey || event.metaKey || event.altKey) return;
+  // app.js has moved the focus already.
+  if (event.key === 'j' || event.key === 'k') showChosen();
+  else if (event.key === 'p' && toggle.checkVisibility()) toggle.click();
+});
+
+// Enter and clicks with a modifier still open the file.
+addEventListener('click', (event) => {
+  const link = event.target.closest?.('.hit[data-commit] :is(h3 a:first-child, .number)');
+  const isEnter = event.isTrusted && event.detail === 0;
+  if (!link || !isOpen() || isEnter || !isPlain(event)) return;
+  event.preventDefault();
+  fileLinkOf(link).focus({ preventScroll: true });
+  show(link);
+});
+
+const showChosenSoon = after(400, showChosen);
+addEventListener('results', () => {
+  arrange();
+  showChosenSoon();
+});
+isWide.addEventListener('change', showChosen);
+arrange();
+showChosen();
