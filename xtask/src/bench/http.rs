@@ -65,8 +65,20 @@ impl Client {
     }
 
     pub(crate) fn get(&self, path: &str, query: &[(&str, &str)]) -> Result<Answer> {
+        self.get_with(path, query, &[])
+    }
+
+    pub(crate) fn get_with(
+        &self,
+        path: &str,
+        query: &[(&str, &str)],
+        headers: &[(&str, &str)],
+    ) -> Result<Answer> {
         let started = Instant::now();
         let mut request = self.authorized(self.agent.get(format!("{}{path}", self.root)));
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
         for (name, value) in query {
             request = request.query(*name, *value);
         }

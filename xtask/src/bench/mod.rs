@@ -30,6 +30,7 @@ mod report;
 mod results;
 mod scale;
 mod traces;
+mod web;
 
 use std::path::PathBuf;
 
@@ -90,6 +91,8 @@ enum Instead {
     NavigationLatency(navigation_latency::Options),
     /// First pages with and without traces
     Traces(traces::Options),
+    /// Time and size of web pages, on a running server with the Linux tree
+    Web(web::Options),
 }
 
 /// What is measured.
@@ -178,6 +181,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         Some(Instead::Navigation(options)) => navigation::run(options),
         Some(Instead::NavigationLatency(options)) => navigation_latency::run(options),
         Some(Instead::Traces(options)) => traces::run(options),
+        Some(Instead::Web(options)) => web::run(options),
         None => measure(&options.measure),
     }
 }
