@@ -42,8 +42,8 @@ impl Config {
     }
 
     pub fn database(&self) -> DatabaseUrl {
-        let with_password = |url: &super::values::DatabaseUrl| {
-            let url = DatabaseUrl::new(url.reveal());
+        let with_password = |url: &DatabaseUrl| {
+            let url = url.clone();
             match &self.database_password_file.0 {
                 Some(path) => url.with_password_file(PathBuf::from(path)),
                 None => url,

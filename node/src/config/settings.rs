@@ -7,13 +7,14 @@ use aeterna_access::caller::{DEFAULT_TENANT, DEVELOPER};
 use aeterna_access::oidc::ClaimNames;
 use aeterna_cluster::shard_map::MAX_SHARDS;
 use aeterna_cluster::supervisor::rules::Rules;
+use aeterna_repo::DatabaseUrl;
 use aeterna_repo::ManagerConfig;
 use aeterna_repo::cold_storage::ColdLimits;
 use percent_encoding::percent_decode_str;
 
 use super::connections::Connections;
 use super::values::{
-    Bounds, ColdProvider, DatabaseUrl, DatabaseUrls, JoinList, ListenAddress, LogFilter, LogFormat,
+    Bounds, ColdProvider, DatabaseUrls, JoinList, ListenAddress, LogFilter, LogFormat,
     OptionalAddress, OptionalSecret, OptionalText, OptionalUrl, Ratio, RedisUrl, Setting,
     TenantDays,
 };

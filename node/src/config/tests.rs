@@ -98,11 +98,12 @@ fn unknown_variables_are_warned_of_and_those_of_others_are_not() {
 fn secrets_are_masked_wherever_the_configuration_is_shown() {
     let all = environment(&[("DATABASE_URL", "postgres://me:hunter2@host/db")]);
     let loaded = load_from(None, &all, &[]).unwrap();
-    assert_eq!(loaded.config.database_url.reveal(), "postgres://me:hunter2@host/db");
-    for shown in [show_text(&loaded), show_json(&loaded).to_string(), format!("{loaded:?}")] {
+    assert_eq!(loaded.config.database_url.expose(), "postgres://me:hunter2@host/db");
+    for shown in [show_text(&loaded), show_json(&loaded).to_string()] {
         assert!(shown.contains("postgres://me:***@host/db"), "{shown}");
         assert!(!shown.contains("hunter2"), "{shown}");
     }
+    assert!(!format!("{loaded:?}").contains("hunter2"));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use aeterna_repo::mask_password;
+use aeterna_repo::{DatabaseUrl, mask_password};
 use url::Url;
 
 /// Inclusive bounds of a number.
@@ -112,39 +112,18 @@ impl Setting for ListenAddress {
     }
 }
 
-/// URL of a database. Its password is masked in all output.
-#[derive(Clone, PartialEq, Eq)]
-pub struct DatabaseUrl(String);
-
-impl DatabaseUrl {
-    /// Returns the URL with its password. Use it only to connect.
-    pub fn reveal(&self) -> &str {
-        &self.0
-    }
-
-    pub fn sqlite(file: &Path) -> Self {
-        Self(aeterna_repo::DatabaseUrl::sqlite(file).expose().to_owned())
-    }
-}
-
-impl fmt::Debug for DatabaseUrl {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.show())
-    }
-}
-
 impl Setting for DatabaseUrl {
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
         let known = ["postgres://", "postgresql://", "sqlite:"];
         if known.iter().any(|scheme| text.starts_with(scheme)) {
-            Ok(Self(text.to_owned()))
+            Ok(Self::new(text))
         } else {
             Err("expected postgres://USER:PASSWORD@HOST/DATABASE or sqlite://FILE".to_owned())
         }
     }
 
     fn show(&self) -> String {
-        mask_password(&self.0)
+        mask_password(self.expose())
     }
 }
 
@@ -163,9 +142,9 @@ impl DatabaseUrls {
 impl Setting for DatabaseUrls {
     fn parse(text: &str, _: Bounds) -> Result<Self, String> {
         let urls = text.split(',').map(str::trim).filter(|url| !url.is_empty());
-        let urls: Vec<_> = urls.map(|url| DatabaseUrl(url.to_owned())).collect();
+        let urls: Vec<_> = urls.map(DatabaseUrl::new).collect();
         let is_postgres = |url: &DatabaseUrl| {
-            ["postgres://", "postgresql://"].iter().any(|scheme| url.0.starts_with(scheme))
+            ["postgres://", "postgresql://"].iter().any(|scheme| url.expose().starts_with(scheme))
         };
         match urls.iter().all(is_postgres) && urls.len() <= MAX_DATABASE_REPLICAS {
             true => Ok(Self(urls)),
