@@ -4,6 +4,7 @@
 //! accept. Ids are UUIDs; times are milliseconds since 1970.
 
 mod accounts;
+pub mod alerts;
 mod archives;
 mod audit;
 mod connect_error;

@@ -1,0 +1,226 @@
+//! Events of alerts: the new matches of one change.
+
+use aeterna_index::RepositoryId;
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use uuid::Uuid;
+
+use super::{from_json, to_json};
+use crate::catalog::{Catalog, CatalogError, in_transaction, millis, on, time_of};
+
+/// Number of matches that an event lists. Further ones are only counted.
+const MAX_MATCHES: usize = 20;
+/// Characters kept of a matching line or a title.
+const MAX_TEXT_CHARS: usize = 300;
+/// Number of events that are kept for each alert.
+const MAX_EVENTS: i64 = 10_000;
+/// Number of events that one statement removes.
+const EXPIRE_BATCH: i64 = 1_000;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MatchKind {
+    #[default]
+    Code,
+    Commit,
+    Diff,
+    /// An issue, a pull request or a wiki page.
+    Issue,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct AlertMatch {
+    pub kind: MatchKind,
+    pub path: Option<String>,
+    /// Line number, from 1.
+    pub line: Option<u32>,
+    /// The matching line; empty if only the path or a filter matches.
+    pub text: String,
+    /// For code, the indexed commit; for commits and diffs, the matching one.
+    pub commit: Option<String>,
+    /// Subject of a commit, or title of an issue.
+    pub title: Option<String>,
+    /// An issue's page on its forge.
+    pub url: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct EventContent {
+    /// Name of the repository.
+    pub repository: String,
+    /// The branch or tag that changed.
+    pub revision: Option<String>,
+    /// Number of new matches, including those that are not listed.
+    pub total: u64,
+    /// Whether a limit ended the evaluation, so that there may be more than `total`.
+    pub incomplete: bool,
+    pub matches: Vec<AlertMatch>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewAlertEvent {
+    pub alert: Uuid,
+    /// The repository whose permissions apply; `None` only for a test message.
+    pub repository: Option<RepositoryId>,
+    /// Identifies the change among all changes that the alert sees, in at most 500 bytes. A second
+    /// event with the same key is dropped.
+    pub key: String,
+    pub content: EventContent,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AlertEvent {
+    pub id: Uuid,
+    /// `None` for a test message.
+    pub repository: Option<RepositoryId>,
+    pub content: EventContent,
+    pub created_at: OffsetDateTime,
+}
+
+impl NewAlertEvent {
+    /// Returns the content as JSON, within the limits for matches and texts.
+    pub(crate) fn stored_content(&self) -> Result<String, CatalogError> {
+        let cut = |text: &str| text.chars().take(MAX_TEXT_CHARS).collect::<String>();
+        let matches = self.content.matches.iter().take(MAX_MATCHES).map(|one| AlertMatch {
+            text: cut(&one.text),
+            title: one.title.as_deref().map(cut),
+            ..one.clone()
+        });
+        to_json(&EventContent { matches: matches.collect(), ..self.content.clone() })
+    }
+}
+
+type EventRow = (Uuid, Option<Uuid>, String, i64);
+
+pub(super) fn event_of(
+    (id, repository, content, created_at): EventRow,
+) -> Result<AlertEvent, CatalogError> {
+    Ok(AlertEvent {
+        id,
+        repository: repository.map(RepositoryId),
+        content: from_json("the alert event", id, &content)?,
+        created_at: time_of(created_at),
+    })
+}
+
+/// Records a slice of [`NewAlertEvent`] in a transaction, each with a delivery for every channel of
+/// its alert, and returns the ids of the new events. Events of removed and paused alerts are
+/// dropped, except that a paused alert can be tested.
+macro_rules! record_alert_events {
+    ($tx:ident, $events:expr) => {{
+        let failed = || CatalogError::database("recording an alert's event");
+        let now = $crate::catalog::now();
+        let mut sorted: Vec<&$crate::catalog::alerts::NewAlertEvent> = $events.iter().collect();
+        // All transactions lock alerts in the same order, so that they cannot deadlock.
+        sorted.sort_by_key(|event| event.alert);
+        let mut recorded: Vec<uuid::Uuid> = Vec::new();
+        for event in sorted {
+            // The lock keeps the alert from being removed before the transaction ends.
+            let locked = sqlx::query(
+                "UPDATE codesearch_alerts SET last_event_at = CASE WHEN $3 THEN last_event_at ELSE $2 END \
+                 WHERE id = $1 AND ($3 OR NOT paused)",
+            )
+            .bind(event.alert)
+            .bind(now)
+            .bind(event.repository.is_none())
+            .execute(&mut *$tx)
+            .await
+            .map_err(failed())?;
+            if locked.rows_affected() == 0 {
+                continue;
+            }
+            let id = uuid::Uuid::now_v7();
+            let inserted = sqlx::query(
+                "INSERT INTO codesearch_alert_events \
+                 (id, alert_id, repository_id, change_key, content, created_at) \
+                 VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT (alert_id, change_key) DO NOTHING",
+            )
+            .bind(id)
+            .bind(event.alert)
+            .bind(event.repository.map(|repository| repository.0))
+            .bind(&event.key)
+            .bind(event.stored_content()?)
+            .bind(now)
+            .execute(&mut *$tx)
+            .await
+            .map_err(failed())?;
+            if inserted.rows_affected() == 0 {
+                continue;
+            }
+            let channels: Vec<(uuid::Uuid,)> = sqlx::query_as(
+                "SELECT id FROM codesearch_alert_channels WHERE alert_id = $1 ORDER BY id",
+            )
+            .bind(event.alert)
+            .fetch_all(&mut *$tx)
+            .await
+            .map_err(failed())?;
+            for (channel,) in channels {
+                sqlx::query(
+                    "INSERT INTO codesearch_alert_deliveries \
+                     (id, event_id, channel_id, state, next_attempt_at) \
+                     VALUES ($1, $2, $3, 'pending', $4)",
+                )
+                .bind(uuid::Uuid::now_v7())
+                .bind(id)
+                .bind(channel)
+                .bind(now)
+                .execute(&mut *$tx)
+                .await
+                .map_err(failed())?;
+            }
+            recorded.push(id);
+        }
+        recorded
+    }};
+}
+
+pub(crate) use record_alert_events;
+
+impl Catalog {
+    /// Records events with their deliveries in one transaction, and returns the ids of the new ones.
+    pub async fn add_alert_events(
+        &self,
+        events: &[NewAlertEvent],
+    ) -> Result<Vec<Uuid>, CatalogError> {
+        Ok(in_transaction!(self, "recording an alert's event", tx => {
+            super::record_alert_events!(tx, events)
+        }))
+    }
+
+    /// Lists the newest events of an alert, the newest first.
+    pub async fn alert_events(
+        &self,
+        alert: Uuid,
+        limit: u32,
+    ) -> Result<Vec<AlertEvent>, CatalogError> {
+        let rows: Result<Vec<EventRow>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT id, repository_id, content, created_at FROM codesearch_alert_events \
+             WHERE alert_id = $1 ORDER BY id DESC LIMIT $2",
+        )
+        .bind(alert)
+        .bind(i64::from(limit))
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("reading an alert's events"))?;
+        rows.into_iter().map(event_of).collect()
+    }
+
+    /// Removes a batch of events with their deliveries: those from before a time, and the oldest
+    /// ones of alerts that have too many. Returns their number.
+    pub async fn expire_alert_events(&self, before: OffsetDateTime) -> Result<u64, CatalogError> {
+        let removed = on!(self, pool => sqlx::query(
+            "DELETE FROM codesearch_alert_events WHERE id IN (SELECT id FROM \
+             (SELECT id, created_at, ROW_NUMBER() OVER (PARTITION BY alert_id ORDER BY id DESC) AS place \
+              FROM codesearch_alert_events) AS numbered WHERE created_at < $1 OR place > $2 LIMIT $3)",
+        )
+        .bind(millis(before))
+        .bind(MAX_EVENTS)
+        .bind(EXPIRE_BATCH)
+        .execute(pool)
+        .await
+        .map(|done| done.rows_affected()));
+        removed.map_err(CatalogError::database("removing old events of alerts"))
+    }
+}

@@ -1,0 +1,350 @@
+//! Search alerts and their channels. An alert has an event for each change with new matches, and
+//! an event has a delivery for each channel.
+
+mod deliveries;
+mod events;
+
+use aeterna_access::Caller;
+use time::OffsetDateTime;
+use uuid::Uuid;
+
+pub use self::deliveries::{Delivery, DeliveryOutcome, DeliveryState, DueDelivery};
+pub(crate) use self::events::record_alert_events;
+pub use self::events::{AlertEvent, AlertMatch, EventContent, MatchKind, NewAlertEvent};
+use super::rows::from_row;
+use super::text::{check_text, shortened};
+use super::{Catalog, CatalogError, in_transaction, millis, now, on, time_of};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Alert {
+    pub id: Uuid,
+    /// The owner, as signed in when the alert was created or last resumed.
+    pub owner: Caller,
+    pub name: String,
+    pub query: String,
+    pub paused: bool,
+    /// The reason, if the server paused the alert.
+    pub problem: Option<String>,
+    /// SHA-256 of the feed's token, in hex.
+    pub feed_hash: Option<String>,
+    pub created_at: OffsetDateTime,
+    pub last_event_at: Option<OffsetDateTime>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Channel {
+    pub id: Uuid,
+    pub alert: Uuid,
+    /// `webhook`, `email`, `slack` or `teams`.
+    pub kind: String,
+    /// An e-mail address, or the scheme, host and port of a URL.
+    pub target: String,
+    /// The encrypted URL and signing secret.
+    pub sealed: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct AlertLimits {
+    pub per_owner: u64,
+    pub per_tenant: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AlertRefusal {
+    NameTaken,
+    OwnerLimit,
+    TenantLimit,
+}
+
+/// A value that changes whenever an alert is added, changed or removed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct AlertsVersion(i64, i64);
+
+struct AlertRow {
+    id: Uuid,
+    caller: String,
+    name: String,
+    query: String,
+    paused: bool,
+    problem: Option<String>,
+    feed_hash: Option<String>,
+    created_at: i64,
+    last_event_at: Option<i64>,
+}
+
+from_row!(AlertRow {
+    id,
+    caller,
+    name,
+    query,
+    paused,
+    problem,
+    feed_hash,
+    created_at,
+    last_event_at
+});
+
+impl TryFrom<AlertRow> for Alert {
+    type Error = CatalogError;
+
+    fn try_from(row: AlertRow) -> Result<Self, CatalogError> {
+        Ok(Self {
+            id: row.id,
+            owner: from_json("the owner of the alert", row.id, &row.caller)?,
+            name: row.name,
+            query: row.query,
+            paused: row.paused,
+            problem: row.problem,
+            feed_hash: row.feed_hash,
+            created_at: time_of(row.created_at),
+            last_event_at: row.last_event_at.map(time_of),
+        })
+    }
+}
+
+type ChannelRow = (Uuid, Uuid, String, String, Option<String>);
+
+fn channel_of((id, alert, kind, target, sealed): ChannelRow) -> Channel {
+    Channel { id, alert, kind, target, sealed }
+}
+
+fn from_json<T: serde::de::DeserializeOwned>(
+    what: &'static str,
+    id: Uuid,
+    text: &str,
+) -> Result<T, CatalogError> {
+    serde_json::from_str(text).map_err(|_| CatalogError::Unreadable { what, value: id.to_string() })
+}
+
+fn to_json(value: &impl serde::Serialize) -> Result<String, CatalogError> {
+    let failed = CatalogError::database("storing an alert");
+    serde_json::to_string(value).map_err(|error| failed(sqlx::Error::Encode(error.into())))
+}
+
+fn alerts_of(rows: Result<Vec<AlertRow>, sqlx::Error>) -> Result<Vec<Alert>, CatalogError> {
+    let rows = rows.map_err(CatalogError::database("reading alerts"))?;
+    rows.into_iter().map(Alert::try_from).collect()
+}
+
+macro_rules! select_alerts {
+    ($rest:literal) => {
+        concat!(
+            "SELECT id, caller, name, query, paused, problem, feed_hash, created_at, \
+             last_event_at FROM codesearch_alerts ",
+            $rest
+        )
+    };
+}
+
+impl Catalog {
+    /// Stores an alert with its channels, unless its name is taken or a limit is reached.
+    pub async fn add_alert(
+        &self,
+        alert: &Alert,
+        channels: &[Channel],
+        limits: AlertLimits,
+    ) -> Result<Result<(), AlertRefusal>, CatalogError> {
+        check_text("the name", &alert.name)?;
+        check_text("the query", &alert.query)?;
+        let failed = || CatalogError::database("adding an alert");
+        let (owner, caller) = (&alert.owner, to_json(&alert.owner)?);
+        let is_postgres = matches!(self.pool, super::Pool::Postgres(_));
+        Ok(in_transaction!(self, "adding an alert", tx => {
+            // Concurrent additions must not pass the limits together. SQLite has one writer.
+            if is_postgres {
+                sqlx::query("SELECT pg_advisory_xact_lock(hashtext('codesearch_alerts ' || $1))")
+                    .bind(&owner.tenant)
+                    .execute(&mut *tx)
+                    .await
+                    .map_err(failed())?;
+            }
+            let (of_tenant, of_owner, of_name): (i64, i64, i64) = sqlx::query_as(
+                "SELECT COUNT(*), COUNT(CASE WHEN owner = $2 THEN 1 END), \
+                 COUNT(CASE WHEN owner = $2 AND name = $3 THEN 1 END) \
+                 FROM codesearch_alerts WHERE tenant = $1",
+            )
+            .bind(&owner.tenant)
+            .bind(&owner.principal)
+            .bind(&alert.name)
+            .fetch_one(&mut *tx)
+            .await
+            .map_err(failed())?;
+            if of_name > 0 {
+                Err(AlertRefusal::NameTaken)
+            } else if of_owner.unsigned_abs() >= limits.per_owner {
+                Err(AlertRefusal::OwnerLimit)
+            } else if of_tenant.unsigned_abs() >= limits.per_tenant {
+                Err(AlertRefusal::TenantLimit)
+            } else {
+                sqlx::query(
+                    "INSERT INTO codesearch_alerts (id, tenant, owner, caller, name, query, \
+                     feed_hash, created_at, updated_at) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $8)",
+                )
+                .bind(alert.id)
+                .bind(&owner.tenant)
+                .bind(&owner.principal)
+                .bind(&caller)
+                .bind(&alert.name)
+                .bind(&alert.query)
+                .bind(&alert.feed_hash)
+                .bind(millis(alert.created_at))
+                .execute(&mut *tx)
+                .await
+                .map_err(failed())?;
+                for channel in channels {
+                    sqlx::query(
+                        "INSERT INTO codesearch_alert_channels (id, alert_id, kind, target, sealed) \
+                         VALUES ($1, $2, $3, $4, $5)",
+                    )
+                    .bind(channel.id)
+                    .bind(alert.id)
+                    .bind(&channel.kind)
+                    .bind(&channel.target)
+                    .bind(&channel.sealed)
+                    .execute(&mut *tx)
+                    .await
+                    .map_err(failed())?;
+                }
+                Ok(())
+            }
+        }))
+    }
+
+    pub async fn alert(&self, id: Uuid) -> Result<Option<Alert>, CatalogError> {
+        let rows = on!(self, pool => sqlx::query_as(select_alerts!("WHERE id = $1"))
+            .bind(id)
+            .fetch_all(pool)
+            .await);
+        Ok(alerts_of(rows)?.pop())
+    }
+
+    /// Lists the alerts of a tenant or of one owner in it, by owner and name.
+    pub async fn alerts(
+        &self,
+        tenant: &str,
+        owner: Option<&str>,
+    ) -> Result<Vec<Alert>, CatalogError> {
+        alerts_of(on!(self, pool => sqlx::query_as(select_alerts!(
+            "WHERE tenant = $1 AND ($2 OR owner = $3) ORDER BY owner, name"
+        ))
+        .bind(tenant)
+        .bind(owner.is_none())
+        .bind(owner.unwrap_or_default())
+        .fetch_all(pool)
+        .await))
+    }
+
+    /// Lists the alerts of all tenants that are not paused.
+    pub async fn active_alerts(&self) -> Result<Vec<Alert>, CatalogError> {
+        alerts_of(on!(self, pool => sqlx::query_as(select_alerts!("WHERE NOT paused ORDER BY id"))
+            .fetch_all(pool)
+            .await))
+    }
+
+    pub async fn alerts_version(&self) -> Result<AlertsVersion, CatalogError> {
+        let row: Result<(i64, i64), _> = on!(self, pool => sqlx::query_as(
+            "SELECT COUNT(*), CAST(COALESCE(SUM(updated_at), 0) AS BIGINT) FROM codesearch_alerts",
+        )
+        .fetch_one(pool)
+        .await);
+        let (count, sum) = row.map_err(CatalogError::database("reading alerts"))?;
+        Ok(AlertsVersion(count, sum))
+    }
+
+    /// Pauses an alert and cancels its pending deliveries. The server gives a `problem` when it
+    /// pauses an alert itself.
+    pub async fn pause_alert(&self, id: Uuid, problem: Option<&str>) -> Result<(), CatalogError> {
+        let failed = || CatalogError::database("pausing an alert");
+        in_transaction!(self, "pausing an alert", tx => {
+            sqlx::query(
+                "UPDATE codesearch_alerts SET paused = TRUE, problem = $2, \
+                 updated_at = CASE WHEN updated_at < $3 THEN $3 ELSE updated_at + 1 END WHERE id = $1",
+            )
+            .bind(id)
+            .bind(problem.map(shortened))
+            .bind(now())
+            .execute(&mut *tx)
+            .await
+            .map_err(failed())?;
+            sqlx::query(
+                "UPDATE codesearch_alert_deliveries SET state = 'cancelled', next_attempt_at = NULL, \
+                 last_error = 'the alert was paused' WHERE next_attempt_at IS NOT NULL \
+                 AND channel_id IN (SELECT id FROM codesearch_alert_channels WHERE alert_id = $1)",
+            )
+            .bind(id)
+            .execute(&mut *tx)
+            .await
+            .map(drop)
+            .map_err(failed())?
+        });
+        Ok(())
+    }
+
+    /// Resumes an alert under its owner's current sign-in.
+    pub async fn resume_alert(&self, id: Uuid, owner: &Caller) -> Result<(), CatalogError> {
+        let caller = to_json(owner)?;
+        let resumed = on!(self, pool => sqlx::query(
+            "UPDATE codesearch_alerts SET paused = FALSE, problem = NULL, caller = $2, \
+             updated_at = CASE WHEN updated_at < $3 THEN $3 ELSE updated_at + 1 END WHERE id = $1",
+        )
+        .bind(id)
+        .bind(&caller)
+        .bind(now())
+        .execute(pool)
+        .await
+        .map(drop));
+        resumed.map_err(CatalogError::database("resuming an alert"))
+    }
+
+    /// Removes an alert with its channels, events and deliveries.
+    pub async fn remove_alert(&self, id: Uuid) -> Result<(), CatalogError> {
+        let removed = on!(self, pool => sqlx::query("DELETE FROM codesearch_alerts WHERE id = $1")
+            .bind(id)
+            .execute(pool)
+            .await
+            .map(drop));
+        removed.map_err(CatalogError::database("removing an alert"))
+    }
+
+    /// Lists the channels of the alerts that [`Catalog::alerts`] lists.
+    pub async fn alert_channels(
+        &self,
+        tenant: &str,
+        owner: Option<&str>,
+    ) -> Result<Vec<Channel>, CatalogError> {
+        let rows: Result<Vec<ChannelRow>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT c.id, c.alert_id, c.kind, c.target, c.sealed FROM codesearch_alert_channels c \
+             JOIN codesearch_alerts a ON a.id = c.alert_id \
+             WHERE a.tenant = $1 AND ($2 OR a.owner = $3) ORDER BY c.id",
+        )
+        .bind(tenant)
+        .bind(owner.is_none())
+        .bind(owner.unwrap_or_default())
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("reading the channels of alerts"))?;
+        Ok(rows.into_iter().map(channel_of).collect())
+    }
+
+    /// Lists the ids and encrypted secrets of all channels that have one.
+    pub async fn sealed_alert_channels(&self) -> Result<Vec<(Uuid, String)>, CatalogError> {
+        let rows = on!(self, pool => sqlx::query_as(
+            "SELECT id, sealed FROM codesearch_alert_channels WHERE sealed IS NOT NULL",
+        )
+        .fetch_all(pool)
+        .await);
+        rows.map_err(CatalogError::database("reading the channels of alerts"))
+    }
+
+    pub async fn reseal_alert_channel(&self, id: Uuid, sealed: &str) -> Result<(), CatalogError> {
+        let stored = on!(self, pool => sqlx::query(
+            "UPDATE codesearch_alert_channels SET sealed = $2 WHERE id = $1",
+        )
+        .bind(id)
+        .bind(sealed)
+        .execute(pool)
+        .await
+        .map(drop));
+        stored.map_err(CatalogError::database("storing the secret of an alert"))
+    }
+}
