@@ -5,8 +5,8 @@ CREATE TABLE IF NOT EXISTS codesearch_alerts (
     id UUID PRIMARY KEY NOT NULL,
     tenant TEXT NOT NULL,
     owner TEXT NOT NULL,
-    -- JSON object: the owner's roles, groups and sign-in.
-    caller TEXT NOT NULL,
+    -- The owner's sign-in, from which a node derives the owner's permissions. It is no secret.
+    credential TEXT NOT NULL,
     name TEXT NOT NULL,
     query TEXT NOT NULL,
     paused BOOLEAN NOT NULL DEFAULT FALSE,
@@ -15,8 +15,8 @@ CREATE TABLE IF NOT EXISTS codesearch_alerts (
     -- SHA-256 of the feed's token, in hex; NULL without a feed.
     feed_hash TEXT,
     created_at BIGINT NOT NULL,
-    -- Grows with each change.
-    updated_at BIGINT NOT NULL,
+    -- When it was created or last resumed.
+    since BIGINT NOT NULL,
     last_event_at BIGINT
 );
 

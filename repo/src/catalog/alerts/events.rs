@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::{from_json, to_json};
 use crate::catalog::{Catalog, CatalogError, in_transaction, millis, on, time_of};
 
 /// Number of matches that an event lists. Further ones are only counted.
@@ -24,23 +23,40 @@ pub enum MatchKind {
     Code,
     Commit,
     Diff,
-    /// An issue, a pull request or a wiki page.
     Issue,
+    Pr,
+}
+
+impl MatchKind {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Code => "code",
+            Self::Commit => "commit",
+            Self::Diff => "diff",
+            Self::Issue => "issue",
+            Self::Pr => "pr",
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct AlertMatch {
-    pub kind: MatchKind,
-    pub path: Option<String>,
+    /// Empty if the match is in no file.
+    pub path: String,
     /// Line number, from 1.
     pub line: Option<u32>,
     /// The matching line; empty if only the path or a filter matches.
     pub text: String,
-    /// For code, the indexed commit; for commits and diffs, the matching one.
+    /// Whether a diff removes the line.
+    pub removed: bool,
+    /// The matching commit, for commits and diffs.
     pub commit: Option<String>,
     /// Subject of a commit, or title of an issue.
     pub title: Option<String>,
+    pub author: Option<String>,
+    /// Number of an issue or pull request.
+    pub number: Option<u64>,
     /// An issue's page on its forge.
     pub url: Option<String>,
 }
@@ -52,10 +68,14 @@ pub struct EventContent {
     pub repository: String,
     /// The branch or tag that changed.
     pub revision: Option<String>,
+    /// The revision's commit after the change.
+    pub commit: Option<String>,
+    pub previous_commit: Option<String>,
+    pub kind: MatchKind,
     /// Number of new matches, including those that are not listed.
     pub total: u64,
-    /// Whether a limit ended the evaluation, so that there may be more than `total`.
-    pub incomplete: bool,
+    /// A sentence on the limit that ended the evaluation early. There may then be more matches.
+    pub cut: Option<String>,
     pub matches: Vec<AlertMatch>,
 }
 
@@ -86,9 +106,12 @@ impl NewAlertEvent {
         let matches = self.content.matches.iter().take(MAX_MATCHES).map(|one| AlertMatch {
             text: cut(&one.text),
             title: one.title.as_deref().map(cut),
+            author: one.author.as_deref().map(cut),
             ..one.clone()
         });
-        to_json(&EventContent { matches: matches.collect(), ..self.content.clone() })
+        let content = EventContent { matches: matches.collect(), ..self.content.clone() };
+        let failed = CatalogError::database("recording an alert's event");
+        serde_json::to_string(&content).map_err(|error| failed(sqlx::Error::Encode(error.into())))
     }
 }
 
@@ -97,10 +120,12 @@ type EventRow = (Uuid, Option<Uuid>, String, i64);
 pub(super) fn event_of(
     (id, repository, content, created_at): EventRow,
 ) -> Result<AlertEvent, CatalogError> {
+    let unreadable =
+        |_| CatalogError::Unreadable { what: "the alert event", value: id.to_string() };
     Ok(AlertEvent {
         id,
         repository: repository.map(RepositoryId),
-        content: from_json("the alert event", id, &content)?,
+        content: serde_json::from_str(&content).map_err(unreadable)?,
         created_at: time_of(created_at),
     })
 }

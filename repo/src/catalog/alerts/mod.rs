@@ -4,7 +4,6 @@
 mod deliveries;
 mod events;
 
-use aeterna_access::Caller;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -18,8 +17,10 @@ use super::{Catalog, CatalogError, in_transaction, millis, now, on, time_of};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alert {
     pub id: Uuid,
-    /// The owner, as signed in when the alert was created or last resumed.
-    pub owner: Caller,
+    pub tenant: String,
+    pub owner: String,
+    /// The owner's sign-in, from which a node derives the owner's permissions. It is no secret.
+    pub credential: String,
     pub name: String,
     pub query: String,
     pub paused: bool,
@@ -28,6 +29,8 @@ pub struct Alert {
     /// SHA-256 of the feed's token, in hex.
     pub feed_hash: Option<String>,
     pub created_at: OffsetDateTime,
+    /// When it was created or last resumed.
+    pub since: OffsetDateTime,
     pub last_event_at: Option<OffsetDateTime>,
 }
 
@@ -56,49 +59,52 @@ pub enum AlertRefusal {
     TenantLimit,
 }
 
-/// A value that changes whenever an alert is added, changed or removed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct AlertsVersion(i64, i64);
-
 struct AlertRow {
     id: Uuid,
-    caller: String,
+    tenant: String,
+    owner: String,
+    credential: String,
     name: String,
     query: String,
     paused: bool,
     problem: Option<String>,
     feed_hash: Option<String>,
     created_at: i64,
+    since: i64,
     last_event_at: Option<i64>,
 }
 
 from_row!(AlertRow {
     id,
-    caller,
+    tenant,
+    owner,
+    credential,
     name,
     query,
     paused,
     problem,
     feed_hash,
     created_at,
+    since,
     last_event_at
 });
 
-impl TryFrom<AlertRow> for Alert {
-    type Error = CatalogError;
-
-    fn try_from(row: AlertRow) -> Result<Self, CatalogError> {
-        Ok(Self {
+impl From<AlertRow> for Alert {
+    fn from(row: AlertRow) -> Self {
+        Self {
             id: row.id,
-            owner: from_json("the owner of the alert", row.id, &row.caller)?,
+            tenant: row.tenant,
+            owner: row.owner,
+            credential: row.credential,
             name: row.name,
             query: row.query,
             paused: row.paused,
             problem: row.problem,
             feed_hash: row.feed_hash,
             created_at: time_of(row.created_at),
+            since: time_of(row.since),
             last_event_at: row.last_event_at.map(time_of),
-        })
+        }
     }
 }
 
@@ -108,29 +114,16 @@ fn channel_of((id, alert, kind, target, sealed): ChannelRow) -> Channel {
     Channel { id, alert, kind, target, sealed }
 }
 
-fn from_json<T: serde::de::DeserializeOwned>(
-    what: &'static str,
-    id: Uuid,
-    text: &str,
-) -> Result<T, CatalogError> {
-    serde_json::from_str(text).map_err(|_| CatalogError::Unreadable { what, value: id.to_string() })
-}
-
-fn to_json(value: &impl serde::Serialize) -> Result<String, CatalogError> {
-    let failed = CatalogError::database("storing an alert");
-    serde_json::to_string(value).map_err(|error| failed(sqlx::Error::Encode(error.into())))
-}
-
 fn alerts_of(rows: Result<Vec<AlertRow>, sqlx::Error>) -> Result<Vec<Alert>, CatalogError> {
     let rows = rows.map_err(CatalogError::database("reading alerts"))?;
-    rows.into_iter().map(Alert::try_from).collect()
+    Ok(rows.into_iter().map(Alert::from).collect())
 }
 
 macro_rules! select_alerts {
     ($rest:literal) => {
         concat!(
-            "SELECT id, caller, name, query, paused, problem, feed_hash, created_at, \
-             last_event_at FROM codesearch_alerts ",
+            "SELECT id, tenant, owner, credential, name, query, paused, problem, feed_hash, \
+             created_at, since, last_event_at FROM codesearch_alerts ",
             $rest
         )
     };
@@ -147,13 +140,12 @@ impl Catalog {
         check_text("the name", &alert.name)?;
         check_text("the query", &alert.query)?;
         let failed = || CatalogError::database("adding an alert");
-        let (owner, caller) = (&alert.owner, to_json(&alert.owner)?);
         let is_postgres = matches!(self.pool, super::Pool::Postgres(_));
         Ok(in_transaction!(self, "adding an alert", tx => {
             // Concurrent additions must not pass the limits together. SQLite has one writer.
             if is_postgres {
                 sqlx::query("SELECT pg_advisory_xact_lock(hashtext('codesearch_alerts ' || $1))")
-                    .bind(&owner.tenant)
+                    .bind(&alert.tenant)
                     .execute(&mut *tx)
                     .await
                     .map_err(failed())?;
@@ -163,8 +155,8 @@ impl Catalog {
                  COUNT(CASE WHEN owner = $2 AND name = $3 THEN 1 END) \
                  FROM codesearch_alerts WHERE tenant = $1",
             )
-            .bind(&owner.tenant)
-            .bind(&owner.principal)
+            .bind(&alert.tenant)
+            .bind(&alert.owner)
             .bind(&alert.name)
             .fetch_one(&mut *tx)
             .await
@@ -177,13 +169,13 @@ impl Catalog {
                 Err(AlertRefusal::TenantLimit)
             } else {
                 sqlx::query(
-                    "INSERT INTO codesearch_alerts (id, tenant, owner, caller, name, query, \
-                     feed_hash, created_at, updated_at) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $8)",
+                    "INSERT INTO codesearch_alerts (id, tenant, owner, credential, name, query, \
+                     feed_hash, created_at, since) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $8)",
                 )
                 .bind(alert.id)
-                .bind(&owner.tenant)
-                .bind(&owner.principal)
-                .bind(&caller)
+                .bind(&alert.tenant)
+                .bind(&alert.owner)
+                .bind(&alert.credential)
                 .bind(&alert.name)
                 .bind(&alert.query)
                 .bind(&alert.feed_hash)
@@ -234,21 +226,14 @@ impl Catalog {
         .await))
     }
 
-    /// Lists the alerts of all tenants that are not paused.
-    pub async fn active_alerts(&self) -> Result<Vec<Alert>, CatalogError> {
-        alerts_of(on!(self, pool => sqlx::query_as(select_alerts!("WHERE NOT paused ORDER BY id"))
+    /// Lists the alerts of a tenant that are not paused.
+    pub async fn active_alerts(&self, tenant: &str) -> Result<Vec<Alert>, CatalogError> {
+        alerts_of(
+            on!(self, pool => sqlx::query_as(select_alerts!("WHERE tenant = $1 AND NOT paused"))
+            .bind(tenant)
             .fetch_all(pool)
-            .await))
-    }
-
-    pub async fn alerts_version(&self) -> Result<AlertsVersion, CatalogError> {
-        let row: Result<(i64, i64), _> = on!(self, pool => sqlx::query_as(
-            "SELECT COUNT(*), CAST(COALESCE(SUM(updated_at), 0) AS BIGINT) FROM codesearch_alerts",
+            .await),
         )
-        .fetch_one(pool)
-        .await);
-        let (count, sum) = row.map_err(CatalogError::database("reading alerts"))?;
-        Ok(AlertsVersion(count, sum))
     }
 
     /// Pauses an alert and cancels its pending deliveries. The server gives a `problem` when it
@@ -257,12 +242,10 @@ impl Catalog {
         let failed = || CatalogError::database("pausing an alert");
         in_transaction!(self, "pausing an alert", tx => {
             sqlx::query(
-                "UPDATE codesearch_alerts SET paused = TRUE, problem = $2, \
-                 updated_at = CASE WHEN updated_at < $3 THEN $3 ELSE updated_at + 1 END WHERE id = $1",
+                "UPDATE codesearch_alerts SET paused = TRUE, problem = $2 WHERE id = $1",
             )
             .bind(id)
             .bind(problem.map(shortened))
-            .bind(now())
             .execute(&mut *tx)
             .await
             .map_err(failed())?;
@@ -281,14 +264,13 @@ impl Catalog {
     }
 
     /// Resumes an alert under its owner's current sign-in.
-    pub async fn resume_alert(&self, id: Uuid, owner: &Caller) -> Result<(), CatalogError> {
-        let caller = to_json(owner)?;
+    pub async fn resume_alert(&self, id: Uuid, credential: &str) -> Result<(), CatalogError> {
         let resumed = on!(self, pool => sqlx::query(
-            "UPDATE codesearch_alerts SET paused = FALSE, problem = NULL, caller = $2, \
-             updated_at = CASE WHEN updated_at < $3 THEN $3 ELSE updated_at + 1 END WHERE id = $1",
+            "UPDATE codesearch_alerts SET paused = FALSE, problem = NULL, credential = $2, \
+             since = CASE WHEN paused THEN $3 ELSE since END WHERE id = $1",
         )
         .bind(id)
-        .bind(&caller)
+        .bind(credential)
         .bind(now())
         .execute(pool)
         .await
