@@ -1,8 +1,11 @@
 //! Commits as documents: one for a commit's message, and one for each file that it changed.
 //!
-//! The path of each begins with the [`CommitKey`], so a commit's documents are adjacent in a segment, and the message
-//! is the first. Its path continues with the author time and the people. That of a file continues with `/` and the
-//! file's path, and its content is a line with the sizes of the hunks, their lines, and the former path.
+//! | document | path | content |
+//! |---|---|---|
+//! | message | [`CommitKey`], a space, author time, author, committer | the message |
+//! | file | [`CommitKey`], `/`, the file's path | a line with the sizes of the hunks, the changed lines, the former path |
+//!
+//! Segments sort documents by path. So the documents of a commit are adjacent, and its message comes first.
 
 use std::ops::Range;
 
@@ -14,14 +17,14 @@ use crate::languages::{self, Language};
 use crate::segment::build::{BlobLocation, KnownEncoding, StoredFacts};
 use crate::segment::tables::flag;
 
-/// Later times count as this one, which is in the year 2096.
+/// Commit times are clamped to this second of the year 2096.
 pub(crate) const LATEST: u32 = 4_000_000_000;
 const TIME_DIGITS: usize = 6;
 const KEY_BYTES: usize = TIME_DIGITS + 8;
 /// The first of the 64 characters that are the digits of a key. They sort after `/`.
 const ZERO: u8 = b'0';
 const PERSON_BYTES: usize = 512;
-/// Bytes of a file's content id that are those of its commit. The others are a hash of the path and the content.
+/// The content id of a change starts with this many bytes of its commit's id. The rest is a hash of path and content.
 const COMMIT_ID_BYTES: usize = 12;
 
 /// Identity of a commit in the index: its time and 48 bits of its id. The keys of newer commits are smaller.
@@ -51,32 +54,32 @@ impl CommitKey {
 /// A commit to be indexed.
 #[derive(Clone, Debug)]
 pub struct NewCommit {
-    /// Its object id.
+    /// The git object id, which results report as their commit.
     pub id: ContentId,
     /// Name and address, such as `Ada Lovelace <ada@example.org>`.
     pub author: String,
     /// Author time, in seconds since 1970.
     pub authored: i64,
-    /// Name and address, like the author.
+    /// Name and address, in the same form as `author`.
     pub committer: String,
     /// Committer time, in seconds since 1970.
     pub committed: i64,
-    /// The message.
+    /// The full message, including its subject.
     pub message: String,
-    /// The changed files, each with another path.
+    /// The changed files. Their paths must be distinct.
     pub files: Vec<FileDiff>,
 }
 
 /// What a commit did to a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FileStatus {
-    /// Changed it in place.
+    /// The file exists at the same path before and after the commit.
     Modified = 0,
-    /// Created it.
+    /// The file does not exist in the parent.
     Added = 1,
-    /// Deleted it.
+    /// The file exists only in the parent.
     Deleted = 2,
-    /// Moved it, and perhaps changed it.
+    /// The file has a new path. Its content may have changed too.
     Renamed = 3,
 }
 
@@ -108,8 +111,8 @@ pub struct FileDiff {
 }
 
 impl FileDiff {
-    /// Takes the changed lines out of the old and the new text. `hunks` are the differing lines of both, from 0 and
-    /// ascending. `old_path` is empty unless the file was renamed.
+    /// Copies the changed lines from the old and the new text. `hunks` are ascending ranges of lines in both,
+    /// counted from 0. `old_path` is empty unless the file was renamed.
     pub fn new(
         (old_path, path): (&[u8], &[u8]),
         status: FileStatus,
@@ -156,12 +159,12 @@ impl FileDiff {
         Self { path: path.to_vec(), status, language, flags, content }
     }
 
-    /// Drops the lines, as they are too many.
+    /// Drops the lines, and marks the change as too large.
     pub fn omit_lines(&mut self) {
         self.content = Err(OmitReason::TooLarge);
     }
 
-    /// Returns the size of the lines.
+    /// Returns the number of bytes that the index will store for the change.
     pub fn bytes(&self) -> usize {
         self.content.as_ref().map_or(0, Vec::len)
     }
@@ -172,7 +175,6 @@ impl FileDiff {
     }
 }
 
-/// A document of a commit.
 pub(crate) struct CommitDocument<'a> {
     pub(crate) path: Vec<u8>,
     pub(crate) id: ContentId,
@@ -216,7 +218,8 @@ impl NewCommit {
         std::iter::once(message).chain(files)
     }
 
-    /// Merges share contents by id. As it has a part of the commit's id, a repository cannot forge those of others.
+    /// Merged segments store equal ids once. The id includes a part of the commit's id, so that a repository cannot
+    /// forge the id of a change in another repository.
     fn id_of(&self, path: &[u8], text: &[u8]) -> ContentId {
         let mut hash = Xxh3::new();
         [path, &[0], text].iter().for_each(|bytes| hash.update(bytes));
@@ -225,12 +228,12 @@ impl NewCommit {
     }
 }
 
-/// Returns the path of a changed file from that of its document; `None` for the document of a message.
+/// Extracts the file's path from the path of a document. Returns `None` for the document of a message.
 pub(crate) fn file_path(stored: &[u8]) -> Option<&[u8]> {
     stored.get(KEY_BYTES..)?.strip_prefix(b"/")
 }
 
-/// What the path of a message's document says.
+/// The fields in the path of a message's document.
 pub(crate) struct People<'a> {
     pub(crate) authored: i64,
     pub(crate) author: &'a str,
@@ -248,11 +251,11 @@ impl<'a> People<'a> {
 
 /// The removed or the added lines of a hunk.
 pub(crate) struct Run {
-    /// Their numbers in the file, from 0.
+    /// Line numbers in the file, from 0.
     pub(crate) lines: Range<u32>,
-    /// Their place in the content.
+    /// Byte range in the stored content.
     pub(crate) bytes: Range<usize>,
-    /// Number of lines before them in the content, without its first.
+    /// Number of changed lines that precede the run in the stored content.
     pub(crate) line: u32,
 }
 
@@ -293,7 +296,7 @@ impl<'a> Lines<'a> {
         Self { text, at, line: 0 }
     }
 
-    /// Moves on by some lines, and returns their bytes.
+    /// Skips `count` lines, and returns their byte range.
     fn advance(&mut self, count: u32) -> Range<usize> {
         let start = self.at;
         if let Some(last) = count.checked_sub(1) {

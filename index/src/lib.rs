@@ -53,8 +53,8 @@ pub use error::IndexError;
 pub use options::{NoProgress, ProgressSink, ShardOptions, release_memory, yield_to_searches};
 pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, Exported, ExportedFile, History,
-    HistoryCut, HistoryGaps, HistoryUpdate, LastChange, MANIFEST_FILE, Maintenance, OmittedContent,
-    OmittedFile, Shard, ShardSet, ShardStats, Snapshot, StoredCommits,
+    HistoryCut, HistoryGaps, HistoryUpdate, LastChange, MANIFEST_FILE, Maintenance, OmittedChange,
+    OmittedContent, OmittedFile, Shard, ShardSet, ShardStats, Snapshot, StoredCommits,
 };
 pub use shard::{CommitSource, RevisionSource};
 pub use ticket::{Ticket, TicketKind};

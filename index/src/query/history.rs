@@ -6,6 +6,7 @@ use super::interpret::Interpreter;
 use super::lex::{Form, Name, Term, Token};
 use super::options::ParseOptions;
 use super::parse::{find_pattern_type, read};
+use super::past::is_commit_id;
 use super::qualifiers::Qualifier;
 use super::tree::{Case, Node, Scope};
 
@@ -58,7 +59,8 @@ pub(super) fn may_be_of_history(input: &str) -> bool {
     lower.contains("type:diff") || lower.contains("type:commit")
 }
 
-/// A part of a commit that a pattern searches. In the tree, it is the container of a [`Scope::Symbol`].
+/// A part of a commit that a pattern searches. [`Scope`] cannot gain a variant without breaking its users, so the tree
+/// stores a field as the container of a [`Scope::Symbol`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Field {
     Added,
@@ -119,7 +121,8 @@ impl Interpreter<'_> {
     ) -> Result<Node, QueryError> {
         let is_regex = self.regexp && term.value.form == Form::Bare;
         match (self.history, field) {
-            (Some(HistoryKind::Commit), Field::Message) => {
+            // A commit id in `Scope::Content` would also match the commit that has this id.
+            (Some(HistoryKind::Commit), Field::Message) if !is_commit_id(&term.value.text) => {
                 self.pattern(term, is_regex, Scope::Content, case)
             }
             // People are found in any case, as in searches of code.

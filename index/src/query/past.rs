@@ -37,11 +37,14 @@ impl PastRevision {
 
 /// Returns whether a value of `rev:` has the form of a commit id, an ancestor or a date.
 pub(crate) fn is_past(name: &str) -> bool {
-    let is_id = ID_DIGITS.contains(&name.len()) && name.bytes().all(|c| c.is_ascii_hexdigit());
-    is_id || name.contains(['~', '^']) || is_dated(name)
+    is_commit_id(name) || name.contains(['~', '^']) || is_dated(name)
 }
 
-pub(super) fn is_dated(name: &str) -> bool {
+pub(crate) fn is_commit_id(text: &str) -> bool {
+    ID_DIGITS.contains(&text.len()) && text.bytes().all(|c| c.is_ascii_hexdigit())
+}
+
+pub(crate) fn is_dated(name: &str) -> bool {
     name.starts_with(AT_TIME) || end_of_day(name).is_some()
 }
 

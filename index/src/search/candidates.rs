@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use super::compile::{Atom, Compiled, CompiledFilter, Expr};
 use super::definitions::languages_of;
+use super::history::ScannedUnits;
 use super::pace::{Pace, Stopped};
 use super::repositories::info_passes;
 use super::response::{SKIPPED_ITEMS, SearchError, Visible};
@@ -54,6 +55,7 @@ pub(crate) struct SegmentCandidates<'a> {
     pub(crate) omitted: Vec<(OmitReason, u64)>,
     /// The first of these documents, in a search of the history, which does not count them.
     pub(crate) unsearched: Vec<u32>,
+    pub(super) scanned: ScannedUnits,
     /// Languages of the documents that pass the filters, if the query asks for definitions.
     pub(crate) languages: Vec<Language>,
     /// Bytes read from the lists of paths.
@@ -205,6 +207,7 @@ pub(crate) fn candidates<'a>(
         filters,
         omitted,
         unsearched,
+        scanned: ScannedUnits::default(),
         languages,
         path_bytes,
         read,
@@ -482,7 +485,7 @@ impl Finder<'_, '_> {
             return Ok(self.view.commits().by_person(atom, pace));
         }
         if !atom.in_path {
-            return Ok(found);
+            return Ok(self.query.commits_by_id(atom, &self.view).unwrap_or(found));
         }
         let (candidates, bytes) = blocks_of_paths(self.loaded, self.documents(), &atom.plan)?;
         self.posting_bytes += bytes;

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use super::budget::Stop;
 use super::candidates::{SegmentCandidates, unknown_revisions};
 use super::history;
-use super::past::{NOT_IN_HISTORY, NOT_INDEXED};
+use super::past::{NO_COMMIT_THAT_OLD, NOT_IN_HISTORY, NOT_INDEXED};
 use super::response::{Alert, SKIPPED_ITEMS, SearchError, SkipReason, Skipped};
 use super::running::Running;
 use crate::document::{OmitReason, RepositoryId};
 use crate::query::About;
-use crate::query::past::is_past;
+use crate::query::past::{is_dated, is_past};
 
 /// Returns an error if the search was cancelled, or if it lacks results although it must be complete.
 pub(super) fn refuse_incomplete(running: Running, skipped: &[Skipped]) -> Result<(), SearchError> {
@@ -62,7 +62,10 @@ pub(super) fn reasons(running: Running) -> Vec<Skipped> {
         About::Tickets(_) => Vec::new(),
     };
     let (commits, names): (Vec<_>, Vec<_>) = unknown.into_iter().partition(|name| is_past(name));
-    for (message, unknown) in [(NOT_INDEXED, names), (NOT_IN_HISTORY, commits)] {
+    let (dates, commits): (Vec<_>, Vec<_>) = commits.into_iter().partition(|name| is_dated(name));
+    for (message, unknown) in
+        [(NOT_INDEXED, names), (NOT_IN_HISTORY, commits), (NO_COMMIT_THAT_OLD, dates)]
+    {
         if !unknown.is_empty() {
             skip(SkipReason::RevisionNotIndexed, message.to_owned(), unknown);
         }

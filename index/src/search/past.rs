@@ -19,7 +19,8 @@ use crate::shard::past::{Allowance, MAX_SEARCH_BYTES, PastRevisions, Refusal, Wa
 
 /// Maximum number of repositories in which a node looks for a commit.
 const MAX_LOOKUPS: usize = 2_000;
-/// Maximum number of commits that a node searches at once, and of repositories in which it looks for a tag.
+/// Maximum number of commits that a node searches at once. It also limits the repositories in which a node looks for
+/// a tag that is not indexed.
 const MAX_COMMITS: usize = 64;
 const PENDING: &str = "the files of this commit are still being read in these repositories; ask \
     again to continue, or raise `timeout:`";
@@ -29,6 +30,10 @@ pub(super) const NOT_INDEXED: &str =
     "no repository that you may see has this revision in the index";
 pub(super) const NOT_IN_HISTORY: &str =
     "this commit was not found in the history of an indexed branch or tag that you may see";
+pub(super) const NO_COMMIT_THAT_OLD: &str =
+    "no commit of this branch is that old in the selected repositories; choose a later date";
+const TURNED_OFF: &str = "this server searches only indexed branches and tags, as \
+    `history.max_commits` is 0";
 
 /// Returns whether a query has a `rev:` with a commit id, an ancestor or a date. Only a node with the repository's
 /// history can answer it.
@@ -45,11 +50,11 @@ pub fn names_past_revision(query: &str) -> bool {
     query.contains(':') && parsed().is_ok_and(|query| has_one(&query.root))
 }
 
-/// A repository that may have results, with the place of its snapshot.
+/// A repository that may have results, with its snapshot and the index of that snapshot in the search.
 type Selected<'a> = (usize, &'a Snapshot, &'a RepositoryState);
 
-/// Adds the commits to the snapshots, and returns the reasons why some are missing. The snapshots of a cursor have
-/// their commits already.
+/// Adds the commits to the snapshots, and returns the reasons why some are missing. A cursor's snapshots are not
+/// changed, as the first page has added the commits to them.
 pub(super) fn add_commits(
     past: &PastRevisions,
     query: &Compiled,
@@ -65,7 +70,7 @@ pub(super) fn add_commits(
     let mut gaps = lookup.gaps;
     for (place, wanted) in wanted {
         if request.cursor.is_some() {
-            let message = "the pages before were without this commit of these repositories";
+            let message = "the first page lacked this commit of these repositories; search again";
             for one in &wanted {
                 gaps.add(SkipReason::IndexStale, message.to_owned(), &one.repository.name);
             }
@@ -90,7 +95,7 @@ struct Lookup<'a> {
 }
 
 impl Lookup<'_> {
-    /// Returns the commits by the place of their snapshot.
+    /// Returns the commits to add, by the index of their snapshot.
     fn commits(
         &mut self,
         request: &SearchRequest,
@@ -102,7 +107,7 @@ impl Lookup<'_> {
             return all;
         }
         let selected = selected(self.query, request, snapshots);
-        // A name that is indexed in one of the repositories means only what is indexed.
+        // If any selected repository has an indexed revision with a name, the name is not looked up in the mirrors.
         names.retain(|name| {
             let is_indexed = |(_, snapshot, state): &Selected| {
                 state.revisions.contains_key(*name) && !snapshot.is_past(state.info.id, name)
@@ -110,6 +115,12 @@ impl Lookup<'_> {
             (is_past(name) || selected.len() <= MAX_COMMITS) && !selected.iter().any(is_indexed)
         });
         if names.is_empty() {
+            return all;
+        }
+        if self.past.source.get().is_some_and(|source| !source.is_enabled()) {
+            for name in names.iter().filter(|name| is_past(name)) {
+                self.gaps.add(SkipReason::RevisionNotIndexed, TURNED_OFF.to_owned(), name);
+            }
             return all;
         }
         if selected.len() > MAX_LOOKUPS {
@@ -184,8 +195,8 @@ impl Lookup<'_> {
     }
 }
 
-/// Returns the values of `rev:` that may name a commit. A plain name may be a tag that is not indexed, but is looked
-/// for only with `repo:`, as most searches with one are for branches.
+/// Returns the values of `rev:` that may name a commit. A plain name may be a tag that is not indexed. Most plain
+/// names are branches, so they are returned only if the query has `repo:`.
 fn names(query: &Compiled) -> BTreeSet<&str> {
     let has_repository =
         query.filters.iter().any(|one| matches!(one, CompiledFilter::Repository(_)));

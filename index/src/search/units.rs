@@ -9,7 +9,7 @@ use crate::document::RepositoryId;
 use crate::plan::{GramExpr, Plan};
 use crate::segment::View;
 use crate::segment::postings::{ListLocation, ListReader};
-use crate::segment::tables::PATH_BLOCK;
+use crate::segment::tables::{Layout, PATH_BLOCK};
 use crate::shard::Snapshot;
 use crate::shard::snapshot::Loaded;
 
@@ -72,7 +72,9 @@ pub(super) fn units_of(
     let mut always = Bits::none(units);
     (0..view.unlisted.len()).for_each(|at| always.insert(view.unlisted.get(at)));
     let mut reader = UnitReader { lists: &lists, wide, units, bytes: 0, always, seen };
-    let is_sifted = !plan.crosses_lines && plan.rows.len() >= MANY_ROWS && view.has_sieves();
+    // The sieves of the history are too narrow to replace lists.
+    let has_full_sieves = view.has_sieves() && loaded.segment.meta.layout == Layout::Code;
+    let is_sifted = !plan.crosses_lines && plan.rows.len() >= MANY_ROWS && has_full_sieves;
     let expr = match &plan.expr {
         GramExpr::And(grams) if is_sifted && grams.len() > FEW_LISTS => {
             &GramExpr::And(grams[..FEW_LISTS].to_vec())

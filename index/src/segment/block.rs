@@ -7,7 +7,8 @@
 use super::compression::Compressor;
 use super::grams::{Collector, RUN_UNITS, Run, SEAM};
 use super::sieve::{NARROWEST, SieveBuilder};
-use super::tables::{Blob, NO_LANGUAGE, Piece, Unit};
+use super::tables::{Blob, Layout, NO_LANGUAGE, Piece, Unit};
+use super::zstd_units::ZstdCompressor;
 use crate::IndexError;
 use crate::document::OmitReason;
 use crate::trigram::forms;
@@ -18,6 +19,13 @@ pub(crate) const UNIT_BYTES: usize = 16 << 10;
 const BLOCK_UNITS: usize = RUN_UNITS as usize;
 /// A unit with more distinct grams is random data. It has no lists, so every query scans it.
 const MAX_LISTED_GRAMS: usize = 8 << 10;
+/// Successive changes of a file repeat their lines, so units of the history set few bits of a sieve.
+const HISTORY_NARROWING: usize = 2;
+
+enum Codec<'a> {
+    Code(Compressor<'a>),
+    History(ZstdCompressor),
+}
 
 /// Units to append to a segment. Their numbers start at 0 in each block.
 pub(crate) struct Block<'a> {
@@ -26,7 +34,7 @@ pub(crate) struct Block<'a> {
     folded: Vec<u8>,
     open: Vec<u8>,
     open_first_piece: u32,
-    compressor: Compressor<'a>,
+    codec: Codec<'a>,
     done: BlockOutput,
 }
 
@@ -48,14 +56,17 @@ pub(crate) struct BlockOutput {
 }
 
 impl<'a> Block<'a> {
-    pub(crate) fn new(dictionary: &'a [u8]) -> Result<Self, IndexError> {
+    pub(crate) fn new(dictionary: &'a [u8], layout: Layout) -> Result<Self, IndexError> {
         Ok(Self {
             collector: Collector::new(),
             sieve: SieveBuilder::new(),
             folded: Vec::new(),
             open: Vec::with_capacity(UNIT_BYTES),
             open_first_piece: 0,
-            compressor: Compressor::new(dictionary)?,
+            codec: match layout {
+                Layout::Code => Codec::Code(Compressor::new(dictionary)?),
+                Layout::History => Codec::History(ZstdCompressor::new(dictionary)?),
+            },
             done: BlockOutput::default(),
         })
     }
@@ -114,7 +125,11 @@ impl<'a> Block<'a> {
     pub(crate) fn take(&mut self) -> Result<BlockOutput, IndexError> {
         self.close_unit()?;
         self.end_run();
-        self.done.narrowing = narrowing(self.done.content_bytes, self.done.units.len());
+        let by_size = narrowing(self.done.content_bytes, self.done.units.len());
+        self.done.narrowing = match self.codec {
+            Codec::Code(_) => by_size,
+            Codec::History(_) => by_size.max(HISTORY_NARROWING),
+        };
         self.done.sieve = self.sieve.take(self.done.narrowing);
         self.open_first_piece = 0;
         Ok(std::mem::take(&mut self.done))
@@ -163,7 +178,10 @@ impl<'a> Block<'a> {
         self.collector.end_unit(listed);
         self.sieve.end_unit();
         let offset = self.done.content.len() as u64;
-        let stored = self.compressor.compress(&self.open)?;
+        let stored = match &mut self.codec {
+            Codec::Code(compressor) => compressor.compress(&self.open)?,
+            Codec::History(compressor) => compressor.compress(&self.open)?,
+        };
         self.done.content.extend_from_slice(stored);
         self.done.units.push(Unit {
             offset,
@@ -229,7 +247,7 @@ mod tests {
             .collect();
         let all =
             [b"".to_vec(), b"a".to_vec(), lines, b"\n".to_vec(), one_line, noise, b"end".to_vec()];
-        let mut block = Block::new(&[]).unwrap();
+        let mut block = Block::new(&[], Layout::Code).unwrap();
         for content in &all {
             block.add(content, 0).unwrap();
         }
@@ -243,7 +261,7 @@ mod tests {
 
     #[test]
     fn a_long_line_is_cut_between_characters() {
-        let mut block = Block::new(&[]).unwrap();
+        let mut block = Block::new(&[], Layout::Code).unwrap();
         block.add("añ€😀".repeat(30_000).as_bytes(), 0).unwrap();
         let output = block.take().unwrap();
         let stored = &output.content[..output.units[0].stored as usize];

@@ -13,7 +13,7 @@ use super::classify::classify;
 use super::compression::train;
 use super::file::discard;
 use super::source::{Reader, Source};
-use super::tables::{Encoded, flag};
+use super::tables::{Encoded, Layout, flag};
 use super::write::{Described, OpenSegment};
 use crate::IndexError;
 use crate::document::{ContentId, FileEntry, FileKind, OmitReason, ReadError, RepositoryId};
@@ -82,6 +82,7 @@ pub(crate) struct Builder<'a> {
     pub(crate) repository: &'a str,
     pub(crate) next_id: &'a AtomicU64,
     pub(crate) own_contents: bool,
+    pub(crate) layout: Layout,
 }
 
 /// A content and its documents, which are a range of [`Shared::by_content`].
@@ -207,7 +208,7 @@ impl Builder<'_> {
     fn work(&self, shared: &Shared) -> Result<(), IndexError> {
         yield_to_searches(self.options.nice);
         let mut reader = self.source.reader().map_err(|error| self.failed(error))?;
-        let mut block = Block::new(shared.dictionary)?;
+        let mut block = Block::new(shared.dictionary, self.layout)?;
         let mut described = Described::default();
         let mut buffer = Vec::new();
         while let Some(batch) = shared.batches.get(shared.next.fetch_add(1, Ordering::Relaxed)) {
@@ -360,7 +361,7 @@ impl Builder<'_> {
     }
 
     fn finish(&self, shared: &Shared, open: OpenSegment) -> Result<Built, IndexError> {
-        open.finish(shared.documents, self.options.threads, self.own_contents)
+        open.finish(shared.documents, self.options.threads, self.own_contents, self.layout)
     }
 }
 

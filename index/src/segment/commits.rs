@@ -5,8 +5,10 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use super::View;
+use crate::IndexError;
 use crate::bits::Bits;
 use crate::commit::{CommitKey, People};
+use crate::document::ContentId;
 
 pub(crate) struct Commit {
     /// The document of the message, followed by those of the changed files.
@@ -16,6 +18,13 @@ pub(crate) struct Commit {
     /// Indexes into [`Commits::people`].
     pub(crate) author: u32,
     pub(crate) committer: u32,
+}
+
+impl Commit {
+    /// Returns the commit's object id, which is the content id of its message.
+    pub(crate) fn id(&self, view: &View) -> Result<ContentId, IndexError> {
+        view.content_id(view.documents.get(self.documents.start).blob)
+    }
 }
 
 pub(crate) struct Commits {
@@ -67,7 +76,7 @@ impl Commits {
         self.rows.get(self.row_of(document))
     }
 
-    /// Returns all documents of the kept commits.
+    /// Returns all documents of the commits for which `keep` returns true.
     pub(crate) fn documents(&self, keep: impl Fn(&Commit) -> bool) -> Bits {
         let mut set = Bits::none(self.files.len());
         for commit in self.rows.iter().filter(|commit| keep(commit)) {
@@ -76,7 +85,7 @@ impl Commits {
         set
     }
 
-    /// Returns all documents of the commits that have one of these.
+    /// Returns all documents of the commits that contain any of these documents.
     pub(crate) fn widened(&self, documents: &Bits) -> Bits {
         self.documents(|commit| documents.any_in(commit.documents.start, commit.documents.end))
     }

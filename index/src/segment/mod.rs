@@ -18,6 +18,7 @@ mod tickets;
 mod unit_documents;
 mod unit_owners;
 mod write;
+mod zstd_units;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -33,12 +34,13 @@ use self::file::SectionFile;
 use self::postings::ListReader;
 use self::sieve::{NARROWEST, Sieve};
 use self::tables::{
-    Blob, CONTENT_LISTS, Document, Encoded, Meta, PATH_BLOCK, PATH_LISTS, Piece, READING, Record,
-    Table, Unit, flag, section,
+    Blob, CONTENT_LISTS, Document, Encoded, Layout, Meta, PATH_BLOCK, PATH_LISTS, Piece, READING,
+    Record, Table, Unit, flag, section,
 };
 use self::tickets::Tickets;
 use self::unit_documents::UnitDocuments;
 use self::unit_owners::UnitOwners;
+use self::zstd_units::ZstdDecompressor;
 use crate::IndexError;
 use crate::bits::Bits;
 use crate::document::{ContentId, OmitReason, RepositoryId};
@@ -71,6 +73,7 @@ pub(crate) struct Segment {
     unit_owners: OnceLock<UnitOwners>,
     tickets: OnceLock<Tickets>,
     commits: OnceLock<Commits>,
+    zstd: OnceLock<ZstdDecompressor>,
     /// Blobs with documents of several repositories.
     shared: OnceLock<Vec<u32>>,
     /// Documents that this version would read differently.
@@ -102,6 +105,7 @@ impl Segment {
             unit_owners: OnceLock::new(),
             tickets: OnceLock::new(),
             commits: OnceLock::new(),
+            zstd: OnceLock::new(),
             shared: OnceLock::new(),
             outdated: OnceLock::new(),
             wide: Default::default(),
@@ -279,6 +283,14 @@ impl Segment {
     pub(crate) fn path_lists(&self) -> Result<ListReader<'_>, IndexError> {
         ListReader::open(&self.file, PATH_LISTS, self.meta.documents.div_ceil(PATH_BLOCK))
     }
+}
+
+/// The unit that a reader of blobs decompressed last.
+#[derive(Default)]
+pub(crate) struct LastUnit {
+    /// Numbers of the segment and of the unit.
+    key: Option<(u64, u32)>,
+    text: Vec<u8>,
 }
 
 #[derive(Clone)]
@@ -503,7 +515,14 @@ impl<'a> View<'a> {
         if length > LARGEST_UNIT {
             return Err(self.segment.file.damaged(format!("unit {unit} is larger than a unit")));
         }
-        match decompress(stored, length, self.segment.number, self.dictionary, into) {
+        let is_valid = match self.segment.meta.layout {
+            Layout::Code => decompress(stored, length, self.segment.number, self.dictionary, into),
+            Layout::History => {
+                let zstd = self.segment.zstd.get_or_init(|| ZstdDecompressor::new(self.dictionary));
+                zstd.decompress(stored, length, into)
+            }
+        };
+        match is_valid {
             true => Ok(()),
             false => Err(self.segment.file.damaged(format!("unit {unit} does not decompress"))),
         }
@@ -522,12 +541,27 @@ impl<'a> View<'a> {
     }
 
     pub(crate) fn read_blob(&self, blob: u32, into: &mut Vec<u8>) -> Result<(), IndexError> {
-        let mut unit = Vec::new();
+        self.read_next_blob(blob, &mut LastUnit::default(), into)
+    }
+
+    /// Like [`View::read_blob`], for callers that read blobs in order. Small blobs share a unit, which is then
+    /// decompressed only once.
+    pub(crate) fn read_next_blob(
+        &self,
+        blob: u32,
+        last: &mut LastUnit,
+        into: &mut Vec<u8>,
+    ) -> Result<(), IndexError> {
         for number in self.blobs.get(blob).piece_range() {
             let piece = self.pieces.get(number);
-            self.read_unit(piece.unit, &mut unit)?;
+            let key = Some((self.segment.number, piece.unit));
+            if last.key != key {
+                last.key = None;
+                self.read_unit(piece.unit, &mut last.text)?;
+                last.key = key;
+            }
             let range = piece.start as usize..(piece.start + piece.length) as usize;
-            let text = unit.get(range).ok_or_else(|| {
+            let text = last.text.get(range).ok_or_else(|| {
                 self.segment.file.damaged(format!("piece {number} reaches out of its unit"))
             })?;
             into.extend_from_slice(text);

@@ -1,7 +1,7 @@
 //! The source of texts for a new segment.
 
-use super::View;
 use super::build::NewDocument;
+use super::{LastUnit, View};
 use crate::document::{ContentReader, ContentSource, ReadError};
 
 /// A source of texts. A document's text only comes from what its own repository supplied.
@@ -17,7 +17,7 @@ impl<'a> Source<'a> {
     pub(crate) fn reader(&self) -> Result<Reader<'a>, ReadError> {
         match self {
             Self::Repository(source) => source.reader().map(Reader::Repository),
-            Self::Segments(segments) => Ok(Reader::Segments(segments)),
+            Self::Segments(segments) => Ok(Reader::Segments(segments, LastUnit::default())),
         }
     }
 
@@ -35,7 +35,7 @@ impl<'a> Source<'a> {
 
 pub(crate) enum Reader<'a> {
     Repository(Box<dyn ContentReader + 'a>),
-    Segments(&'a [View<'a>]),
+    Segments(&'a [View<'a>], LastUnit),
 }
 
 impl Reader<'_> {
@@ -46,15 +46,15 @@ impl Reader<'_> {
         limit: u64,
         into: &mut Vec<u8>,
     ) -> Result<(), ReadError> {
-        let segments = match self {
+        let (segments, last) = match self {
             Self::Repository(reader) => return reader.read(&document.entry.content, limit, into),
-            Self::Segments(segments) => segments,
+            Self::Segments(segments, last) => (segments, last),
         };
         into.clear();
         let known = document.known.filter(|known| known.omitted.is_none());
         let place = known.ok_or(ReadError::Missing)?.place;
         segments[place.segment]
-            .read_blob(place.blob, into)
+            .read_next_blob(place.blob, last, into)
             .map_err(|error| ReadError::Failed(error.to_string()))
     }
 }

@@ -77,6 +77,24 @@ pub(crate) struct Meta {
     /// The [`READING`] version with which files were read.
     #[serde(default)]
     pub(crate) reading: u32,
+    #[serde(default, skip_serializing_if = "Layout::is_code")]
+    pub(crate) layout: Layout,
+}
+
+/// How a segment stores its documents.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Layout {
+    #[default]
+    Code,
+    /// For [commits](crate::commit). Units are compressed with Zstandard, sieves are narrow, and the path lists have
+    /// only the paths of changed files.
+    History,
+}
+
+impl Layout {
+    fn is_code(&self) -> bool {
+        *self == Self::Code
+    }
 }
 
 /// Version of the rules for what is text, and how files are decoded. Raise it when these change: files that would be

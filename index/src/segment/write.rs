@@ -9,10 +9,11 @@ use super::grams::{Collector, RUN_UNITS};
 use super::postings::{Lists, RunFile, little_endian};
 use super::sieve::{NARROWEST, Sieve};
 use super::tables::{
-    Blob, CONTENT_LISTS, Document, Encoded, Meta, NO_LANGUAGE, PATH_BLOCK, PATH_LISTS, Piece,
-    READING, Unit, encode, section,
+    Blob, CONTENT_LISTS, Document, Encoded, Layout, Meta, NO_LANGUAGE, PATH_BLOCK, PATH_LISTS,
+    Piece, READING, Unit, encode, section,
 };
 use crate::IndexError;
+use crate::commit::file_path;
 use crate::document::ContentId;
 use crate::languages::Language;
 use crate::trigram::FOLD_VERSION;
@@ -168,6 +169,7 @@ impl OpenSegment {
         input: &[NewDocument],
         threads: usize,
         own_contents: bool,
+        layout: Layout,
     ) -> Result<Built, IndexError> {
         let units = self.units();
         self.runs.merge(units, threads)?.write(&mut self.writer, CONTENT_LISTS)?;
@@ -194,6 +196,7 @@ impl OpenSegment {
             own_contents,
             own_units: true,
             reading: READING,
+            layout,
         };
         self.write_documents(input, &mut meta)?;
         self.writer.section(section::UNITS, &encode(&self.units))?;
@@ -250,7 +253,10 @@ impl OpenSegment {
                 path_end: paths.len() as u32,
                 ..*record
             });
-            collector.add(&document.entry.path);
+            collector.add(match meta.layout {
+                Layout::Code => &document.entry.path,
+                Layout::History => file_path(&document.entry.path).unwrap_or_default(),
+            });
             let last = index + 1 == self.documents.len();
             if ((index + 1) as u32).is_multiple_of(PATH_BLOCK) || last {
                 collector.end_unit(true);

@@ -1,7 +1,7 @@
-//! The snapshots that searches of the history see: the segments of the commits, with the repositories of the code.
+//! Snapshots for searches of the history. Each combines the segments of commits with the repositories of the code index.
 //!
-//! The history follows the code with a delay. Meanwhile, the commits of a revision are withheld unless the revision is
-//! known to reach them still. So what a force push or the deletion of a branch removes is gone with the code.
+//! The history is updated after the code. Until then, the commits of a revision that has moved are hidden, unless the
+//! move was a fast-forward. So commits disappear together with their code after a force push or the deletion of a branch.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const TIPS: usize = 16;
 /// Why a repository's history is incomplete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Gap {
-    /// The history is not read, or is of other commits than the code.
+    /// The history has not been read yet, or its revisions are at other commits than those of the code.
     Behind,
     /// Commits up to this time are still to be read.
     Unread(i64),
@@ -30,9 +30,9 @@ pub(crate) enum Gap {
 
 #[derive(Default)]
 pub(super) struct CommitViews {
-    /// Views with the time at which each was last the current one, oldest first.
+    /// Recent snapshots for cursors, oldest first. Each has the time at which a search last got it as the current one.
     recent: Mutex<VecDeque<(Instant, Arc<Snapshot>)>>,
-    /// Successive commits of revisions, of which each reaches the one before.
+    /// The latest commits of each revision, oldest first. Each is a fast-forward of the previous one.
     tips: Mutex<HashMap<RepositoryId, BTreeMap<RevisionName, Vec<String>>>>,
 }
 
@@ -92,7 +92,7 @@ fn stamp(code: &Snapshot, commits: &Snapshot) -> u64 {
 }
 
 fn gap(code: &RepositoryState, stored: Option<&RepositoryState>) -> Option<Gap> {
-    // The first part of a repository has the history of all.
+    // If a repository is split into parts, its first part holds the whole history.
     if code.revisions.is_empty() || code.info.whole() != code.info.id {
         return None;
     }
@@ -108,8 +108,8 @@ fn gap(code: &RepositoryState, stored: Option<&RepositoryState>) -> Option<Gap> 
 }
 
 impl Shard {
-    /// Records that a revision is about to move from one commit to another that reaches it. Its history then stays
-    /// searchable until the new commits are read.
+    /// Records that a revision is about to be fast-forwarded. Its indexed commits then stay searchable while the new
+    /// ones are read.
     pub fn note_fast_forward(&self, id: RepositoryId, revision: &str, from: &str, to: &str) {
         let Some(commits) = &self.commits else { return };
         let code = self.snapshot();
@@ -125,7 +125,7 @@ impl Shard {
         tips.drain(..tips.len().saturating_sub(TIPS));
     }
 
-    /// The repositories whose history is behind their code, or has commits that are still to be read.
+    /// Returns the repositories whose history is behind their code, or has commits that are still to be read.
     pub fn commits_pending(&self) -> Vec<Arc<RepositoryInfo>> {
         let (code, commits) = (self.snapshot(), self.commit_shard().snapshot());
         let is_pending = |(id, state): &(&RepositoryId, &RepositoryState)| {
@@ -136,7 +136,7 @@ impl Shard {
         pending.filter_map(|(id, _)| code.infos.get(id).cloned()).collect()
     }
 
-    /// The current state for a search of the history.
+    /// Returns the current snapshot for a search of the history.
     pub(crate) fn commit_view(&self) -> Arc<Snapshot> {
         let Some(index) = &self.commits else { return self.snapshot() };
         let mut recent = index.views.recent.lock();

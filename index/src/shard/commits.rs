@@ -1,7 +1,7 @@
 //! The index of a shard's commits: a second shard, in a folder of the first.
 //!
-//! Its live sets have the commits that each revision reaches. It is not exported, since it can be made again from the
-//! repositories, and no change of it affects a search of code. All documents of a commit are in one segment.
+//! Its live sets have the commits that each revision reaches. It is not exported, since it can be rebuilt from the
+//! mirrors, and its updates do not affect searches of code. All documents of a commit are in one segment.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
@@ -16,17 +16,19 @@ use super::commit_views::CommitViews;
 use super::gate::UntilClosed;
 use super::live::Live;
 use super::manifest::{RepositoryState, RevisionState, sync_folder};
+use super::snapshot::Loaded;
 use super::{Maintenance, Shard, Snapshot, now_ms};
 use crate::IndexError;
 use crate::commit::{CommitKey, NewCommit, file_path};
 use crate::document::{
-    ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts, PathAttributes,
-    ReadError, RepositoryId, RepositoryInfo, RevisionName,
+    ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts, OmitReason,
+    PathAttributes, ReadError, RepositoryId, RepositoryInfo, RevisionName,
 };
 use crate::options::{NoProgress, ShardOptions, release_memory_of};
 use crate::segment::Segment;
 use crate::segment::build::{Builder, Built, NewDocument};
 use crate::segment::source::Source;
+use crate::segment::tables::Layout;
 
 const FOLDER: &str = "commits";
 /// Segments with this much content are not merged. So the result of a merge always fits into one segment.
@@ -41,17 +43,24 @@ impl CommitIndex {
     pub(super) fn open(of: &Path, number: u32, options: &ShardOptions) -> Result<Self, IndexError> {
         let (threads, nice) = (options.threads, options.nice);
         let options = ShardOptions { threads, nice, ..ShardOptions::default() };
-        let shard = Shard::open_folder(&of.join(FOLDER), number, options, None)?;
+        let folder = of.join(FOLDER);
+        let mut shard = Shard::open_folder(&folder, number, options.clone(), None)?;
+        let has_other_layout = |loaded: &Loaded| loaded.segment.meta.layout != Layout::History;
+        if shard.snapshot().segments.iter().any(has_other_layout) {
+            tracing::info!(shard = number, "rebuilding an index of commits in an older format");
+            fs::remove_dir_all(&folder).map_err(IndexError::io("cannot remove", &folder))?;
+            shard = Shard::open_folder(&folder, number, options, None)?;
+        }
         Ok(Self { shard, views: CommitViews::default() })
     }
 }
 
-/// Where a history ends before its first commit. Times are those of the newest commit that is left out.
+/// Reason why older commits are not indexed, with the time of the newest of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HistoryCut {
-    /// At the limit on commits.
+    /// The limit on commits was reached.
     Limit(i64),
-    /// At a commit that the repository's source lacks.
+    /// The mirror lacks a parent of a commit, as in a shallow clone.
     Missing(i64),
 }
 
@@ -72,7 +81,7 @@ pub struct Coverage {
 /// A commit in the graph of a [`CommitUpdate`].
 #[derive(Clone, Debug)]
 pub struct CommitNode {
-    /// Its identity.
+    /// Identifies the commit in the index.
     pub key: CommitKey,
     /// Indexes of those of its parents that are in the graph.
     pub parents: Vec<u32>,
@@ -81,7 +90,7 @@ pub struct CommitNode {
 /// A change of the indexed history of one repository.
 #[derive(Clone, Debug)]
 pub struct CommitUpdate {
-    /// The repository.
+    /// The repository whose history changes.
     pub repository: RepositoryInfo,
     /// Every revision, with its commit in hex and that commit's index in `graph`, if it is there.
     pub tips: BTreeMap<RevisionName, (String, Option<u32>)>,
@@ -95,6 +104,20 @@ pub struct CommitUpdate {
     pub limit: u64,
     /// Where the graph ends, if older commits exist.
     pub cut: Option<HistoryCut>,
+}
+
+/// A change of a file whose lines are not indexed, because they exceed a limit or cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OmittedChange {
+    /// Sort key, which [`Shard::omitted_changes`] accepts as `after`.
+    pub position: Vec<u8>,
+    /// Id of the commit in hex.
+    pub commit: String,
+    /// Path of the file. An empty path stands for the files that could not be listed.
+    pub path: Vec<u8>,
+    /// Reason for the omission.
+    pub reason: OmitReason,
 }
 
 /// The segment of each commit, by its number, and the commit's documents there.
@@ -124,7 +147,7 @@ impl StoredCommits {
 }
 
 impl Shard {
-    /// Whether this is not the index of commits, which has no symbols.
+    /// Returns `false` for the inner shard that holds the commits.
     pub(super) fn is_of_code(&self) -> bool {
         self.commits.is_some()
     }
@@ -149,6 +172,46 @@ impl Shard {
         let snapshot = self.commit_shard().snapshot();
         let places = stored_places(&snapshot, id).inspect_err(|error| self.report(error))?;
         Ok(StoredCommits { id, snapshot, places })
+    }
+
+    /// Lists the changes of a repository whose lines are not indexed, newest first, starting after a position. Binary
+    /// files have no lines, and are not listed.
+    ///
+    /// # Errors
+    /// When the index cannot be read.
+    pub fn omitted_changes(
+        &self,
+        id: RepositoryId,
+        after: Option<&[u8]>,
+        limit: usize,
+    ) -> Result<Vec<OmittedChange>, IndexError> {
+        let snapshot = self.commit_view();
+        let mut changes = Vec::new();
+        for loaded in snapshot.segments.iter().filter(|loaded| loaded.live.of(id).is_some()) {
+            let view = loaded.segment.view()?;
+            let of_repository = view.documents_in(id);
+            let omitted = loaded.segment.omitted(&view).iter();
+            for (reason, documents) in omitted.filter(|(reason, _)| reason.may_hide_text()) {
+                for document in documents.iter().filter(|one| of_repository.contains(one)) {
+                    let position = view.path(document);
+                    if loaded.alive.contains(document)
+                        && after.is_none_or(|after| position > after)
+                        && let Some(path) = file_path(position)
+                        && let Some(commit) = view.commits().of(document)
+                    {
+                        changes.push(OmittedChange {
+                            position: position.to_vec(),
+                            commit: commit.id(&view)?.to_string(),
+                            path: path.to_vec(),
+                            reason: *reason,
+                        });
+                    }
+                }
+            }
+        }
+        changes.sort_by(|a, b| a.position.cmp(&b.position));
+        changes.truncate(limit);
+        Ok(changes)
     }
 
     /// Applies an update of the history atomically, and returns the new coverage. The updates of one repository must
@@ -235,6 +298,7 @@ impl Shard {
             repository: &update.repository.name,
             next_id: &self.next_id,
             own_contents: true,
+            layout: Layout::History,
         };
         builder.build(&documents.collect::<Vec<_>>())
     }

@@ -12,6 +12,7 @@ use super::commits::Coverage;
 use super::history::HistoryEntry;
 use crate::IndexError;
 use crate::document::{ForgeTexts, RepositoryId, RepositoryInfo, RevisionName};
+use crate::segment::build::Built;
 
 /// Name of the file that lists all other files of a shard.
 pub const MANIFEST: &str = "manifest";
@@ -108,6 +109,19 @@ pub(crate) struct SegmentEntry {
 }
 
 impl SegmentEntry {
+    pub(super) fn of(built: &Built, live: u64) -> Self {
+        Self {
+            id: built.id,
+            live,
+            symbols: None,
+            retry_symbols: false,
+            documents: built.order.len() as u32,
+            contents: built.contents,
+            bytes: built.bytes,
+            content_bytes: built.content_bytes,
+        }
+    }
+
     pub(crate) fn segment_file(&self) -> String {
         format!("{:010}.segment", self.id)
     }

@@ -19,6 +19,7 @@ use crate::segment::build::{BlobLocation, Builder, Built, NewDocument, StoredFac
 use crate::segment::read_symbols::KnownSymbols;
 use crate::segment::source::Source;
 use crate::segment::symbols::SymbolFile;
+use crate::segment::tables::Layout;
 use crate::segment::{Segment, TextId, View};
 
 /// A text in a language, with the file that has its symbols and the text's number there.
@@ -43,6 +44,7 @@ impl Shard {
             repository: "a merge",
             next_id: &self.next_id,
             own_contents: merge.own_contents,
+            layout: if self.is_of_code() { Layout::Code } else { Layout::History },
         };
         let built = builder.build(&merge.documents)?;
         let mut symbols = Vec::new();

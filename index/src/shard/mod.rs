@@ -36,7 +36,9 @@ use uuid::Uuid;
 use self::apply::Changes;
 pub(crate) use self::commit_views::Gap;
 use self::commits::CommitIndex;
-pub use self::commits::{CommitNode, CommitUpdate, Coverage, HistoryCut, StoredCommits};
+pub use self::commits::{
+    CommitNode, CommitUpdate, Coverage, HistoryCut, OmittedChange, StoredCommits,
+};
 pub use self::contents::{OmittedContent, OmittedFile, ShardStats};
 pub use self::damage::Damage;
 pub use self::export::{Exported, ExportedFile};
@@ -58,6 +60,7 @@ use crate::options::{ProgressSink, ShardOptions, release_memory_of};
 use crate::segment::build::{Builder, Built, NewDocument};
 use crate::segment::file::discard;
 use crate::segment::source::Source;
+use crate::segment::tables::Layout;
 
 /// How many times an update is prepared if merges interfere with it.
 const APPLY_TRIES: u32 = 5;
@@ -292,6 +295,7 @@ impl Shard {
             repository: &update.repository.name,
             next_id: &self.next_id,
             own_contents: true,
+            layout: Layout::Code,
         };
         let built = builder.build(&documents)?;
         fail::fail_point!("apply-after-build");
@@ -359,16 +363,7 @@ impl Shard {
 
     /// Writes the live set of a built segment and returns the segment's entry for the manifest.
     fn entry_of(&self, built: &Built, live: &Live) -> Result<SegmentEntry, IndexError> {
-        let entry = SegmentEntry {
-            id: built.id,
-            live: self.next_id.fetch_add(1, Ordering::Relaxed),
-            symbols: None,
-            retry_symbols: false,
-            documents: built.order.len() as u32,
-            contents: built.contents,
-            bytes: built.bytes,
-            content_bytes: built.content_bytes,
-        };
+        let entry = SegmentEntry::of(built, self.next_id.fetch_add(1, Ordering::Relaxed));
         live.write(&self.folder.join(entry.live_file()))?;
         Ok(entry)
     }

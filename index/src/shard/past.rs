@@ -1,8 +1,8 @@
 //! Adds revisions that are not indexed to a copy of a snapshot.
 //!
 //! Such a revision shares its unchanged files with the indexed ones. The others go into temporary segments, which are
-//! cached for the repository and reused for its other commits. Their files are removed as soon as they are mapped, so
-//! nothing of them is uploaded or outlives the process.
+//! cached for the repository and reused for its other commits. Their files are unlinked as soon as they are mapped, so
+//! they are never uploaded and do not outlive the process.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
@@ -29,11 +29,12 @@ use crate::options::{ProgressSink, ShardOptions};
 use crate::query::PastRevision;
 use crate::search::Cancel;
 use crate::segment::Segment;
-use crate::segment::build::{Builder, Built, NewDocument};
+use crate::segment::build::{Builder, NewDocument};
 use crate::segment::file::discard;
 use crate::segment::read_symbols::{KnownSymbols, SymbolReader};
 use crate::segment::source::Source;
 use crate::segment::symbols::SymbolFile;
+use crate::segment::tables::Layout;
 
 /// Maximum content of the temporary segments of one search.
 pub(crate) const MAX_SEARCH_BYTES: u64 = 1 << 30;
@@ -44,12 +45,15 @@ const MAX_CACHED_SNAPSHOTS: usize = 256;
 const MAX_IDLE: Duration = Duration::from_secs(600);
 /// Files per segment. A search that runs out of time leaves its finished segments to the next one.
 const SEGMENT_FILES: usize = 1_024;
-/// Segments of shards have lower numbers.
+/// Number of the first temporary segment. It is higher than the number of any segment of a shard.
 const FIRST_ID: u64 = 1 << 62;
 const BUILD_LOCKS: usize = 16;
 
 /// Gives searches access to commits that are not indexed. Errors are shown to the caller of the search.
 pub trait RevisionSource: Send + Sync {
+    /// Returns whether searches may read commits that are not indexed.
+    fn is_enabled(&self) -> bool;
+
     /// Opens a repository, given the commits of its indexed revisions.
     ///
     /// # Errors
@@ -121,7 +125,7 @@ impl Allowance {
         self.used.load(Ordering::Relaxed) + self.building.load(Ordering::Relaxed) > MAX_SEARCH_BYTES
     }
 
-    /// Explains a failure, which may be the effect of a limit.
+    /// Returns the reason for a failure: a limit if one was reached, or else the given error.
     pub(crate) fn refusal(&self, otherwise: impl FnOnce() -> String) -> Refusal {
         match (self.is_exceeded(), self.is_late()) {
             (true, _) => Refusal::TooLarge,
@@ -155,7 +159,7 @@ struct Temporary {
     symbols: OnceLock<Arc<SymbolFile>>,
 }
 
-/// Everything that a snapshot with past revisions depends on.
+/// Cache key of a snapshot with past revisions.
 #[derive(PartialEq)]
 struct Key {
     shard: u32,
@@ -164,7 +168,7 @@ struct Key {
     commits: Vec<(RepositoryId, BTreeMap<RevisionName, String>)>,
 }
 
-/// Both lists have the time of the last use, and the least recently used entry first.
+/// Each entry has the time of its last use. Both lists are sorted by this time, oldest first.
 #[derive(Default)]
 struct Cache {
     segments: VecDeque<(Instant, Arc<Temporary>)>,
@@ -219,7 +223,7 @@ pub(crate) struct PastRevisions {
     options: ShardOptions,
     next_id: AtomicU64,
     cache: Mutex<Cache>,
-    /// One is held while the segments of a repository are built, so that concurrent searches share them.
+    /// A search holds a repository's lock while it builds segments. Concurrent searches wait, and reuse these segments.
     building: [Mutex<()>; BUILD_LOCKS],
 }
 
@@ -242,13 +246,13 @@ impl PastRevisions {
         })
     }
 
-    /// Drops what has not been used for [`MAX_IDLE`].
+    /// Drops the segments and snapshots that have been idle for [`MAX_IDLE`].
     pub(crate) fn evict(&self) {
         self.cache.lock().evict();
     }
 
-    /// Returns the snapshot of a cursor. This is no use of it, or a cursor could keep a commit searchable for ever after
-    /// a forced push.
+    /// Returns the snapshot of a cursor. This does not renew the snapshot's time in the cache. Otherwise a client could
+    /// keep paging to keep a commit searchable after a force push.
     pub(crate) fn snapshot_in(&self, shard: u32, state: u64) -> Option<Arc<Snapshot>> {
         let cache = self.cache.lock();
         let mut all = cache.snapshots.iter();
@@ -256,7 +260,8 @@ impl PastRevisions {
         found.map(|(.., snapshot)| Arc::clone(snapshot))
     }
 
-    /// Returns a snapshot that also has the wanted commits as revisions, except for those passed to `refuse`.
+    /// Returns a copy of `base` with the wanted commits as revisions. Calls `refuse` for each repository whose commits
+    /// cannot be added.
     pub(crate) fn extend(
         &self,
         (shard, base): (u32, &Snapshot),
@@ -269,7 +274,7 @@ impl PastRevisions {
         if let Some(known) = self.cache.lock().reuse(&key) {
             return Ok(known);
         }
-        // This reads no file, as all of them are open in `base`.
+        // This reads no file, because it reuses the open files of `base`.
         let (mut snapshot, _) = Snapshot::open(&self.folder, base.manifest.clone(), Some(base))?;
         snapshot.manifest.stamp = Uuid::new_v4().as_u64_pair().0;
         for one in wanted {
@@ -284,7 +289,8 @@ impl PastRevisions {
         Ok(snapshot)
     }
 
-    /// Adds the commits of one repository. If that fails, the snapshot only gains segments without live documents.
+    /// Adds the commits of one repository. After a failure, the snapshot may have new segments, but they have no live
+    /// documents.
     fn add(
         &self,
         snapshot: &mut Snapshot,
@@ -317,7 +323,7 @@ impl PastRevisions {
                 temporary.push(one);
             }
         }
-        // Other searches leave out cached symbols, so that their ranking does not depend on earlier searches.
+        // Only searches for definitions get the cached symbols. Otherwise the ranking would depend on earlier searches.
         let mut symbols = BTreeMap::new();
         for one in temporary.iter().filter(|_| with_symbols) {
             symbols.insert(one.entry.id, self.symbols(one, allowance).map_err(failed)?);
@@ -342,7 +348,7 @@ impl PastRevisions {
         Ok(())
     }
 
-    /// Builds and caches segments of files, each given with the revisions that hold it.
+    /// Builds and caches segments for files. Each file comes with the names of the revisions that contain it.
     fn build(
         &self,
         wanted: &Wanted,
@@ -366,6 +372,7 @@ impl PastRevisions {
             repository: &wanted.repository.name,
             next_id: &self.next_id,
             own_contents: true,
+            layout: Layout::Code,
         };
         let built = builder.build(&documents)?;
         let opened: Result<Vec<_>, _> = built.iter().map(|one| Segment::open(&one.path)).collect();
@@ -383,7 +390,7 @@ impl PastRevisions {
             }
             let mut live = Live::default();
             sets.into_iter().for_each(|(name, set)| live.set(repository, name, set));
-            let (entry, segment) = (entry_of(built), Arc::new(segment));
+            let (entry, segment) = (SegmentEntry::of(built, built.id), Arc::new(segment));
             let one = Arc::new(Temporary { repository, entry, segment, symbols: OnceLock::new() });
             cache.segments.push_back((Instant::now(), Arc::clone(&one)));
             all.push((one, live));
@@ -415,7 +422,7 @@ impl PastRevisions {
     }
 }
 
-/// Lists the files of the commits that belong to the repository, or to this part of it.
+/// Lists the files of the wanted commits. For a part of a repository, it lists only that part's files.
 fn listings(wanted: &Wanted, allowance: &Allowance) -> Result<Vec<RevisionChange>, Refusal> {
     let list = |(name, commit): (&RevisionName, &String)| {
         let files = wanted.source.list(commit, &|| allowance.is_late());
@@ -424,17 +431,4 @@ fn listings(wanted: &Wanted, allowance: &Allowance) -> Result<Vec<RevisionChange
         Ok(RevisionChange::Replace { name: name.clone(), commit: commit.clone(), files })
     };
     wanted.commits.iter().map(list).collect()
-}
-
-fn entry_of(built: &Built) -> SegmentEntry {
-    SegmentEntry {
-        id: built.id,
-        live: built.id,
-        symbols: None,
-        retry_symbols: false,
-        documents: built.order.len() as u32,
-        contents: built.contents,
-        bytes: built.bytes,
-        content_bytes: built.content_bytes,
-    }
 }

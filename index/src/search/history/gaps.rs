@@ -16,7 +16,7 @@ const LIMITED: &str =
     "these repositories have more commits than are indexed (`history.max_commits`); add `after:`";
 const MISSING: &str = "the server lacks older commits of these repositories, as in a shallow clone";
 const OMITTED: &str = "some changes that may match are not indexed, as they are too large or cannot be \
-    read; `-is:generated`, `-is:vendored` or `path:` may exclude them";
+    read; `repo not-indexed --history` lists them, and `-is:generated` or `path:` may exclude them";
 
 pub(crate) fn reasons(running: Running) -> Vec<Skipped> {
     let Running { query, request, snapshots, segments, .. } = running;
@@ -73,9 +73,9 @@ fn earliest(query: &Compiled, expr: &Expr) -> i64 {
 /// Names a changed file by its repository, commit and path.
 fn change(segment: &SegmentCandidates, document: u32) -> Option<String> {
     let view = &segment.view;
-    let message = view.documents.get(segment.commit_of(document).ok()?.documents.start);
-    let id = segment.loaded.segment.meta.repositories[message.repository as usize];
-    let (info, commit) = (segment.snapshot.infos.get(&id)?, view.content_id(message.blob).ok()?);
+    let commit = segment.commit_of(document).ok()?.id(view).ok()?;
+    let repository = view.documents.get(document).repository;
+    let info = segment.snapshot.infos.get(&view.segment.meta.repositories[repository as usize])?;
     let path = String::from_utf8_lossy(file_path(view.path(document))?);
     Some(format!("{}@{:.12}:{path}", info.name, commit.to_string()))
 }

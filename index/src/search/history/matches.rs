@@ -2,6 +2,9 @@
 
 use crate::bits::Bits;
 use crate::commit::{LATEST, StoredDiff};
+use crate::document::ContentId;
+use crate::query::past::is_commit_id;
+use crate::query::tree::Matcher;
 use crate::query::{Field, HistoryKind};
 use crate::search::candidates::SegmentCandidates;
 use crate::search::compile::{Atom, Compiled};
@@ -26,6 +29,20 @@ impl Compiled {
         let commits = view.commits();
         files.and(&commits.files);
         commits.widened(&files)
+    }
+
+    /// Returns the commits whose id starts with the atom's text, if `type:commit` searches for a text like an id.
+    pub(crate) fn commits_by_id(&self, atom: &Atom, view: &View) -> Option<Bits> {
+        let Matcher::Literal(text) = &atom.pattern.matcher else { return None };
+        let is_word = atom.in_content && atom.field.is_none();
+        if self.history != Some(HistoryKind::Commit) || !is_word || !is_commit_id(text) {
+            return None;
+        }
+        let (text, first) = (text.to_ascii_lowercase(), u8::from_str_radix(&text[..2], 16).ok()?);
+        // Comparing the first byte avoids formatting most ids.
+        let has_prefix =
+            |id: ContentId| id.as_bytes()[0] == first && id.to_string().starts_with(&text);
+        Some(view.commits().documents(|commit| commit.id(view).is_ok_and(has_prefix)))
     }
 }
 
@@ -76,9 +93,7 @@ impl Verifier<'_> {
             found.matched = self.content(number, segment, message)?.count > 0;
             return Ok(found);
         }
-        let pieces = candidates.blob_of(document).piece_range();
-        let mut units = pieces.map(|piece| candidates.view.pieces.get(piece).unit);
-        if !units.any(|unit| candidates.may_hold(number, unit)) {
+        if !self.may_match(number, segment, document)? {
             return Ok(found);
         }
         self.load_whole(segment, blob_of(document))?;
@@ -87,7 +102,7 @@ impl Verifier<'_> {
                 if !run.bytes.is_empty() && atom.field.is_none_or(|field| field == side) {
                     let offset = run.bytes.start as u32;
                     let scan = Scan { atom, number, offset, line: run.line, last: false };
-                    // With all matches kept, merging never searches the content again, which has more than these lines.
+                    // Keep all matches. Otherwise `merge_hits` would search the whole content, not only these lines.
                     scan.run(&self.whole[run.bytes], &mut found, usize::MAX, &self.pace)?;
                 }
             }
@@ -98,7 +113,7 @@ impl Verifier<'_> {
     /// Returns a score that grows with each second of the commit's time.
     pub(crate) fn score_of_commit(&self, verified: &Verified) -> Result<f32, Interrupted> {
         let commit = self.segments[verified.segment as usize].commit_of(verified.document)?;
-        // As a number, the time would be rounded to minutes. The bits of finite numbers have the same order as they.
+        // Converting the time to `f32` would round it to minutes. Finite floats sort like their bits, so use it as bits.
         let from_middle = i64::from(commit.seconds) - i64::from(LATEST / 2);
         let size = f32::from_bits(from_middle.unsigned_abs() as u32);
         Ok(if from_middle < 0 { -size } else { size })

@@ -1,10 +1,12 @@
-//! What searches of the history do differently from those of code. [`crate::commit`] describes their documents.
+//! The steps in which searches of the history differ from searches of code. [`crate::commit`] describes their documents.
 
 mod gaps;
 mod matches;
 mod order;
 mod result;
+mod scanned;
 
 pub(super) use gaps::reasons;
 pub(super) use order::NewestFirst;
 pub use result::{FoundChange, FoundHunk, FoundLine};
+pub(super) use scanned::ScannedUnits;

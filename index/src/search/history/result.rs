@@ -1,4 +1,4 @@
-//! Makes the results of searches of the history.
+//! Builds the results of `type:diff` and `type:commit`.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,11 +9,11 @@ use crate::search::verify::{Hit, Interrupted, Verified, Verifier};
 
 /// Hunks of up to this many lines are returned whole.
 const SHORT_HUNK: usize = 12;
-/// Number of lines that are returned of a change without matches.
+/// Number of lines that are returned for a change without matching lines.
 const FIRST_LINES: usize = 12;
 const SUBJECT_BYTES: u32 = 512;
 
-/// What a result of `type:diff` or `type:commit` has besides its [`Match`].
+/// The commit details and changed lines that belong to a [`Match`] of `type:diff` or `type:commit`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct FoundChange {
@@ -21,13 +21,13 @@ pub struct FoundChange {
     pub author: String,
     /// Author time, in seconds since 1970.
     pub authored: i64,
-    /// Name and address, like the author.
+    /// Name and address, in the same form as `author`.
     pub committer: String,
     /// Committer time, in seconds since 1970.
     pub committed: i64,
     /// The first line of the message.
     pub subject: String,
-    /// What happened to the file; `None` if the result is a commit.
+    /// Kind of change; `None` if the result is a commit.
     pub status: Option<FileStatus>,
     /// The former path of a renamed file.
     pub old_path: Option<String>,
@@ -43,7 +43,7 @@ pub struct FoundHunk {
     pub old: std::ops::Range<u32>,
     /// All added lines, counted from 0 in the commit.
     pub new: std::ops::Range<u32>,
-    /// The lines to show.
+    /// All lines of a short hunk, or else the matching lines with their context.
     pub lines: Vec<FoundLine>,
 }
 
@@ -51,9 +51,9 @@ pub struct FoundHunk {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct FoundLine {
-    /// Whether it was added.
+    /// `true` for an added line, `false` for a removed one.
     pub is_added: bool,
-    /// Its number from 1, in the version that has it.
+    /// Line number from 1: in the commit for an added line, and in the parent for a removed one.
     pub line: u32,
     /// The line without its line feed.
     pub text: String,
@@ -64,8 +64,8 @@ pub struct FoundLine {
 }
 
 impl FoundChange {
-    /// Returns the change of a result of the history, and `None` for other results. It travels as JSON in
-    /// [`Match::description`], which other results of documents leave empty.
+    /// Returns the change of a result of the history, and `None` for other results. [`Match`] cannot gain a field
+    /// without breaking its users, so the change is stored as JSON in [`Match::description`].
     pub fn of(found: &Match) -> Option<Self> {
         let is_one = found.kind != MatchKind::Repository && !found.description.is_empty();
         is_one.then(|| serde_json::from_str(&found.description).ok()).flatten()
@@ -73,7 +73,7 @@ impl FoundChange {
 }
 
 impl Running<'_> {
-    /// Turns the result for a document into that for its commit or its changed lines.
+    /// Adds the commit and the changed lines to a result, and replaces its stored path by the file's path.
     pub(crate) fn describe_change(
         &self,
         verifier: &mut Verifier,
@@ -101,10 +101,10 @@ impl Running<'_> {
             result.ranges_cut =
                 self.request.chunks && (verified.hits.len() as u64) < verified.count;
         }
-        result.commit = view.content_id(view.documents.get(first).blob)?.to_string();
+        result.commit = commit.id(view)?.to_string();
         result.path = file_path(&result.path).unwrap_or_default().to_vec();
         (result.content, result.score) = (None, commit.seconds as f32);
-        // It is made of texts and numbers alone: writing it as JSON cannot fail.
+        // Serialising strings and numbers cannot fail.
         result.description = serde_json::to_string(&change).unwrap_or_default();
         Ok(())
     }
