@@ -4,6 +4,7 @@ mod generated;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use serde_json::{Value, json};
 
@@ -261,6 +262,9 @@ fn searches_of_the_history_equal_git_log() {
     let times: Vec<&str> =
         results(&everything).iter().map(|one| text(one, "/change/committedAt")).collect();
     assert!(times.len() > 600 && times.is_sorted_by(|a, b| a >= b), "{times:?}");
+    let oldest = commits(&git, &["main"]).pop().unwrap();
+    assert_eq!(found(&all(&server, &format!("type:commit {}", &oldest[..9]))), [&*oldest]);
+    assert_eq!(found(&all(&server, &format!("type:commit message:{oldest}"))), [""; 0]);
     for query in ["type:diff", "type:diff removed:eta", "type:diff message:alpha_", "type:commit"] {
         assert_eq!(
             pages(|page| server.search(query, page)),
@@ -303,11 +307,71 @@ fn searches_of_the_history_equal_git_log() {
         json!([format!("owner/made@{}:yarn.lock", &last[..12])])
     );
     assert_eq!(found(&all(&server, "type:diff generated -is:generated")), [""; 0]);
+    let listed = server.cli(&["repo", "not-indexed", "owner/made", "--history"]).stdout;
+    assert!(listed.starts_with(&format!("{last}\tyarn.lock\t")), "{listed}");
+    assert_eq!(listed.lines().count(), 1, "{listed}");
+    assert!(!server.paths("rev:main~1 alpha").is_empty());
     server.kill();
 
     let server = start(&["history.max_commits=0"]);
+    let past = answer(&server.search("rev:main~1 alpha", ""));
+    assert!(results(&past).is_empty(), "{past}");
+    assert!(text(&past, "/skipped/0/message").contains("`history.max_commits` is 0"), "{past}");
+    assert!(!server.paths("rev:main alpha").is_empty());
     server.search("type:diff alpha", "").assert_problem(400, "not-supported-here");
     wait_until(|| server.get("/metrics").text().contains("\ncode_search_history_bytes 0\n"));
+}
+
+#[test]
+fn a_shallow_clone_is_searched_as_far_as_it_goes() {
+    let (git, folder) = (repository("deep", 3, 20), tempfile::tempdir().unwrap());
+    let clone = folder.path().join("owner/shallow");
+    let clone = clone.to_str().unwrap();
+    git.git(&["clone", "-q", "--depth=4", &git.url(), clone]);
+    let server = Server::start();
+    server.add(&format!("file://{clone}"));
+    let shallow = eventually(|| {
+        let answer = answer(&server.search("type:commit count:all", ""));
+        let why = answer["skipped"][0]["message"].as_str();
+        why.is_some_and(|why| why.contains("shallow clone")).then_some(answer.clone())
+    });
+    // The changes of the fourth commit are unknown without its parent.
+    assert_eq!(found(&shallow), commits(&git, &["main", "-3"]));
+    let dated = answer(&server.search("rev:2020-01-02 let", ""));
+    assert!(text(&dated, "/skipped/0/message").contains("shallow clone"), "{dated}");
+
+    git.git(&["-C", clone, "fetch", "-q", "--unshallow"]);
+    assert_eq!(server.cli(&["repo", "sync", "owner/shallow", "--wait"]).code, 0);
+    assert_eq!(found(&all(&server, "type:commit")), commits(&git, &["main"]));
+}
+
+#[test]
+fn a_damaged_segment_of_commits_is_read_again() {
+    let (git, data) = (repository("made", 4, 40), tempfile::tempdir().unwrap());
+    let start = || Server::start_in(data.path(), &ServerOptions::set(&[]));
+    let server = start();
+    server.add(&git.url());
+    let before = found(&all(&server, "type:diff alpha"));
+    assert!(!before.is_empty());
+    server.kill();
+
+    let files = |folder: PathBuf| {
+        std::fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path())
+    };
+    let of_commits =
+        files(data.path().join("index")).flat_map(|shard| files(shard.join("commits")));
+    let segments: Vec<PathBuf> =
+        of_commits.filter(|path| path.extension().is_some_and(|end| end == "segment")).collect();
+    let mut bytes = std::fs::read(&segments[0]).unwrap();
+    bytes[100] ^= 1;
+    std::fs::write(&segments[0], bytes).unwrap();
+
+    let server = start();
+    let first = answer(&server.search("type:diff alpha count:all", ""));
+    assert!(first["complete"] == false || found(&first) == before, "{first}");
+    sync(&server);
+    assert_eq!(found(&all(&server, "type:diff alpha")), before);
+    assert!(server.log().contains("a damaged segment was set aside"), "{}", server.log());
 }
 
 #[test]

@@ -99,6 +99,16 @@ fn any_readable_commit_is_searched_as_git_grep_does() {
     for query in [&format!("rev:{draft} unpublished"), "repo:shop rev:draft", "rev:2019-12-31"] {
         assert_eq!(reasons(&server, query), json!(["revisionNotIndexed"]), "{query}");
     }
+    let too_old = server.search("rev:2019-12-31", "").json();
+    assert!(too_old["skipped"][0]["message"].as_str().unwrap().contains("that old"), "{too_old}");
+    // Each name counts as a commit, even if all name the same one.
+    let dates = |count: u32| {
+        let dates: Vec<String> =
+            (0..count).map(|year| format!("rev:{}-01-01", 2021 + year)).collect();
+        format!("repo:diary ({}) run", dates.join(" OR "))
+    };
+    assert_eq!(server.paths(&dates(64)), ["owner/diary:day"]);
+    assert_eq!(reasons(&server, &dates(65))[0], "matchLimit");
     assert_eq!(reasons(&server, "rev:main~1 author:a")[0], "matchLimit");
     server.search("rev:at.time(someday) run", "").assert_problem(400, "invalid-value");
 

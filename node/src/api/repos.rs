@@ -1,6 +1,6 @@
 //! Repositories, their history and their files.
 
-use aeterna_index::encoding;
+use aeterna_index::{OmitReason, OmittedChange, encoding};
 use aeterna_repo as repo;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -268,6 +268,22 @@ impl NotIndexedList {
         Self { files: files.into_iter().map(NotIndexedFile::from).collect(), next_cursor }
     }
 
+    /// Like [`NotIndexedList::of`], for changes in the history.
+    pub fn of_changes(mut changes: Vec<OmittedChange>, limit: usize) -> Self {
+        let more = changes.len() > limit;
+        changes.truncate(limit);
+        let next_cursor = changes.last().filter(|_| more).map(|last| encode_cursor(&last.position));
+        let file = |OmittedChange { commit, path, reason, .. }| {
+            let mut file =
+                NotIndexedFile::from(repo::NotIndexed { path, reason, revisions: vec![commit] });
+            if reason == OmitReason::TooLarge {
+                "the change exceeds a size limit of the history".clone_into(&mut file.message);
+            }
+            file
+        };
+        Self { files: changes.into_iter().map(file).collect(), next_cursor }
+    }
+
     /// Merges several lists into one page.
     pub fn united(mut self, others: Vec<Self>, limit: usize) -> Self {
         let mut more = self.next_cursor.is_some();
@@ -303,7 +319,7 @@ pub struct NotIndexedFile {
     pub reason: String,
     /// Explanation, for people.
     pub message: String,
-    /// Revisions that hold it.
+    /// Revisions that hold it; with `history=true`, the commit that changed it.
     pub revisions: Vec<String>,
 }
 

@@ -359,6 +359,9 @@ pub enum RepoCommand {
     NotIndexed {
         /// Name, id or URL.
         repository: String,
+        /// List the changes whose lines `type:diff` cannot find instead, newest first.
+        #[arg(long)]
+        history: bool,
     },
     /// List a repository's events, newest first.
     Events {
@@ -388,7 +391,7 @@ impl RepoCommand {
             | Self::Sync { repository, .. }
             | Self::Reindex { repository, .. }
             | Self::Rm { repository }
-            | Self::NotIndexed { repository }
+            | Self::NotIndexed { repository, .. }
             | Self::Events { repository, .. }
             | Self::Transitions { repository, .. } => Some(repository),
             Self::Archive { repository, .. }

@@ -97,8 +97,8 @@ impl RepoCommands {
                 self.pin(Method::DELETE, &existing_repository(repository.typed())).await
             }
             RepoCommand::Rm { repository } => self.remove(&existing_repository(repository)).await,
-            RepoCommand::NotIndexed { repository } => {
-                self.not_indexed(&existing_repository(repository)).await
+            RepoCommand::NotIndexed { repository, history } => {
+                self.not_indexed(&existing_repository(repository), *history).await
             }
             RepoCommand::Events { repository, limit } => {
                 self.events(&existing_repository(repository), *limit).await
@@ -286,7 +286,7 @@ impl RepoCommands {
         Ok(Exit::Success)
     }
 
-    async fn not_indexed(&self, repository: &str) -> Result<Exit, CommandError> {
+    async fn not_indexed(&self, repository: &str, history: bool) -> Result<Exit, CommandError> {
         let mut cursor: Option<String> = None;
         let mut all = Vec::new();
         loop {
@@ -294,6 +294,9 @@ impl RepoCommands {
             let mut request = self.client.request(Method::GET, &path).query(&[("limit", PAGE)]);
             if let Some(cursor) = &cursor {
                 request = request.query(&[("cursor", cursor)]);
+            }
+            if history {
+                request = request.query(&[("history", true)]);
             }
             let mut page: NotIndexedList = self.client.json(request).await?;
             cursor = page.next_cursor.take();
@@ -304,6 +307,15 @@ impl RepoCommands {
         }
         if self.json {
             print_json(&NotIndexedList { files: all, next_cursor: None })?;
+            return Ok(Exit::Success);
+        }
+        if history {
+            let row = |file: NotIndexedFile| {
+                let commit = printable(file.revisions.concat().as_bytes());
+                [commit, printable(file.path.as_bytes()), file.reason, file.message]
+            };
+            let rows = all.into_iter().map(row).collect();
+            print_table(["COMMIT", "PATH", "REASON", "MESSAGE"], rows)?;
             return Ok(Exit::Success);
         }
         let row =

@@ -361,7 +361,7 @@ settings! {
     attempts: u64 = MANAGER.retry.attempts.into(), "indexing.attempts", "AETERNA_INDEXING_ATTEMPTS", Some((1, 1000));
 
     /// Maximum number of commits per repository, newest first, that `type:diff` and `type:commit` search; 0 turns
-    /// the history off and deletes its index. See [history.md](history.md).
+    /// these and `rev:COMMIT` off, and deletes the index of the history. See [history.md](history.md).
     history_max_commits: u64 = 100_000, "history.max_commits", "AETERNA_HISTORY_MAX_COMMITS", Some((0, 3_000_000));
 
     /// Forges to connect, as `[[connections]]` tables; see [forges.md](forges.md).

@@ -56,7 +56,9 @@ pub struct ListParameters {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct PageParameters {
+pub struct NotIndexedParameters {
+    /// List the changes whose lines `type:diff` cannot find instead, newest first.
+    history: Option<bool>,
     /// `nextCursor` of the previous page.
     cursor: Option<String>,
     /// Entries per page, 1 to 1000; default 100.
@@ -357,7 +359,7 @@ pub async fn queued(
 
 /// Lists the files whose content is not in the index, with the reason, by path.
 #[utoipa::path(get, path = "/api/v1/repos/{id}/not-indexed", tag = "repositories",
-    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PageParameters), responses(
+    params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), NotIndexedParameters), responses(
     (status = 200, body = NotIndexedList),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     ForwardingErrors,
@@ -366,11 +368,16 @@ pub async fn not_indexed(
     State(state): State<Arc<AppState>>,
     by: Authorized,
     Path(id): Path<String>,
-    Parameters(parameters): Parameters<PageParameters>,
+    Parameters(parameters): Parameters<NotIndexedParameters>,
 ) -> Result<Json<NotIndexedList>, Problem> {
     let limit = limit_of(parameters.limit)? as usize;
     let after = parameters.cursor.as_deref().map(decode_cursor).transpose()?;
     let repository = by.repository(&state, &id).await?;
+    if parameters.history == Some(true) {
+        let operations = state.manager.for_caller(&by.caller);
+        let changes = operations.changes_not_indexed(repository.id, after, limit + 1).await?;
+        return Ok(Json(NotIndexedList::of_changes(changes, limit)));
+    }
     let page = (after.as_deref(), parameters.cursor.as_deref(), limit);
     let further = not_indexed_further(&state, &by.caller, &repository, page).await?;
     let files =

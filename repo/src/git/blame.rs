@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::time::Instant;
 
 use aeterna_index::encoding::decode;
+use gix::diff::blob::Algorithm;
 use gix::hash::ObjectId;
 
 use super::GitError;
@@ -198,7 +199,9 @@ impl Texts {
         else {
             return Ok(None);
         };
-        let Some(hunks) = hunks(&before, &after, until) else { return Ok(None) };
+        let Some(hunks) = hunks(Algorithm::Histogram, &before, &after, until) else {
+            return Ok(None);
+        };
         let mut taken = Vec::new();
         let last = line_count(&before).saturating_sub(1);
         lines.retain_mut(|line| {

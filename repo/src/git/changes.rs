@@ -44,11 +44,11 @@ pub(crate) fn changed_files(
     let (mut compared, mut path_bytes) = (0, 0);
     let mut folders = vec![(Vec::new(), old, Some(new))];
     'folders: while let Some((folder, old, new)) = folders.pop() {
-        let (Some(old), Some(new)) = (entries(trees, old)?, entries(trees, new)?) else {
+        let Some((old, new, count)) = entries(trees, old, new)? else {
             is_complete = false;
             continue;
         };
-        compared += old.len() + new.len();
+        compared += count;
         for (name, before, after) in merged(&old, &new).filter(|(_, old, new)| old != new) {
             let path = join(&folder, name);
             path_bytes += path.len();
@@ -73,8 +73,20 @@ pub(crate) fn changed_files(
     Ok((changes, is_complete))
 }
 
-fn entries(trees: &mut Trees<'_, '_>, id: Option<ObjectId>) -> Result<Option<Entries>, GitError> {
-    id.map_or(Ok(Some(Entries::new())), |id| trees.entries(&id))
+/// Like [`Trees::differing_entries`], for folders that may exist on one side only.
+fn entries(
+    trees: &mut Trees<'_, '_>,
+    old: Option<ObjectId>,
+    new: Option<ObjectId>,
+) -> Result<Option<(Entries, Entries, usize)>, GitError> {
+    if let (Some(old), Some(new)) = (old, new) {
+        return trees.differing_entries(&old, &new);
+    }
+    let mut all = |id: Option<ObjectId>| id.map_or(Ok(Some(Vec::new())), |id| trees.entries(&id));
+    Ok(all(old)?.zip(all(new)?).map(|(old, new)| {
+        let count = old.len() + new.len();
+        (old, new, count)
+    }))
 }
 
 fn file(path: &[u8], entry: Option<&Entry>) -> Option<Side> {

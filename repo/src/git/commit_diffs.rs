@@ -3,12 +3,13 @@
 use std::time::Instant;
 
 use aeterna_index::{ContentId, FileDiff, FileStatus, NewCommit, OmitReason};
+use gix::diff::blob::Algorithm;
 use gix::hash::ObjectId;
 
 use super::GitError;
 use super::changes::{Change, changed_files};
 use super::commit::details;
-use super::line_diff::git_hunks;
+use super::line_diff::hunks;
 use super::patch::{COMPARISON_DEADLINE, Patch, text};
 use super::renames::find_renames;
 use super::tree::Trees;
@@ -84,7 +85,8 @@ fn file_diff(
         _ => return omitted(OmitReason::Missing),
     };
     let until = Instant::now() + COMPARISON_DEADLINE;
-    let Some(hunks) = git_hunks(old.as_bytes(), new.as_bytes(), until) else {
+    // `git log -G` uses this algorithm by default.
+    let Some(hunks) = hunks(Algorithm::Myers, old.as_bytes(), new.as_bytes(), until) else {
         return omitted(OmitReason::TooLarge);
     };
     let hunks: Vec<_> = hunks.into_iter().map(|hunk| (hunk.before, hunk.after)).collect();

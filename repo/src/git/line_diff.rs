@@ -24,13 +24,13 @@ const MARGIN_BYTES: usize = 1 << 10;
 type RangePair = (Range<usize>, Range<usize>);
 
 /// Returns the differences in order, or `None` if the time ends first.
-pub(super) fn hunks(before: &[u8], after: &[u8], until: Instant) -> Option<Vec<Hunk>> {
-    hunks_by(Algorithm::Histogram, (before, after), until)
-}
-
-/// Like [`hunks`], with git's default algorithm. Most changes are small, so the lines that both
-/// texts begin and end with are not compared.
-pub(super) fn git_hunks(before: &[u8], after: &[u8], until: Instant) -> Option<Vec<Hunk>> {
+/// Most changes are small, so the lines that both texts begin and end with are not compared.
+pub(super) fn hunks(
+    algorithm: Algorithm,
+    before: &[u8],
+    after: &[u8],
+    until: Instant,
+) -> Option<Vec<Hunk>> {
     let blocks = before.chunks_exact(BLOCK_BYTES).zip(after.chunks_exact(BLOCK_BYTES));
     let same =
         (blocks.take_while(|(a, b)| a == b).count() * BLOCK_BYTES).saturating_sub(MARGIN_BYTES);
@@ -45,7 +45,7 @@ pub(super) fn git_hunks(before: &[u8], after: &[u8], until: Instant) -> Option<V
         memchr::memchr(b'\n', &before[before.len() - same..]).map_or(0, |end| same - end - 1);
     let texts = (&before[..before.len() - rest], &after[..after.len() - rest]);
 
-    let hunks = hunks_by(Algorithm::Myers, texts, until)?;
+    let hunks = hunks_in_parts(algorithm, texts, until)?;
     Some(hunks.into_iter().map(|hunk| moved(hunk, (skipped, skipped))).collect())
 }
 
@@ -53,7 +53,7 @@ fn moved(Hunk { before, after }: Hunk, (old, new): (u32, u32)) -> Hunk {
     Hunk { before: before.start + old..before.end + old, after: after.start + new..after.end + new }
 }
 
-fn hunks_by(
+fn hunks_in_parts(
     algorithm: Algorithm,
     (before, after): (&[u8], &[u8]),
     until: Instant,
@@ -216,7 +216,7 @@ mod tests {
 
     /// Returns the new lines of `after`, and the removed lines of `before`.
     fn changed(before: &[u8], after: &[u8]) -> (Vec<u32>, Vec<u32>) {
-        let hunks = hunks(before, after, soon()).unwrap();
+        let hunks = hunks(Algorithm::Histogram, before, after, soon()).unwrap();
         let new = hunks.iter().flat_map(|hunk| hunk.after.clone()).collect();
         (new, hunks.iter().flat_map(|hunk| hunk.before.clone()).collect())
     }
@@ -253,6 +253,6 @@ mod tests {
     #[test]
     fn a_comparison_stops_at_its_deadline() {
         let (before, after) = (text(0..10), text(5..15));
-        assert_eq!(hunks(&before, &after, Instant::now()), None);
+        assert_eq!(hunks(Algorithm::Histogram, &before, &after, Instant::now()), None);
     }
 }

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use aeterna_index::encoding::decode;
-use gix::diff::blob::Hunk;
+use gix::diff::blob::{Algorithm, Hunk};
 use gix::objs::tree::EntryKind;
 
 use super::GitError;
@@ -57,7 +57,7 @@ pub(crate) fn patch(trees: &mut Trees<'_, '_>, change: &Change) -> Result<Patch,
         (Err(instead), _) | (_, Err(instead)) => return Ok(instead),
     };
     let until = Instant::now() + COMPARISON_DEADLINE;
-    Ok(match hunks(old.as_bytes(), new.as_bytes(), until) {
+    Ok(match hunks(Algorithm::Histogram, old.as_bytes(), new.as_bytes(), until) {
         Some(differences) => Patch::Text { hunks: unified(&old, &new, &differences), old, new },
         None => Patch::TooLarge,
     })

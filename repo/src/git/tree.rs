@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use aeterna_index::languages::Attributes;
 use aeterna_index::{ContentId, FileEntry, FileKind, PathAttributes, ReadError};
 use gix::hash::{ObjectId, oid};
-use gix::objs::tree::EntryKind;
+use gix::objs::tree::{EntryKind, EntryRef};
 use gix::objs::{CommitRefIter, Kind, TagRefIter, TreeRefIter};
 
 use super::GitError;
@@ -249,27 +249,54 @@ impl<'r, 'a> Trees<'r, 'a> {
 
     /// Returns the entries of a tree, sorted by name; `None` if it cannot be read.
     pub(super) fn entries(&mut self, id: &oid) -> Result<Option<Entries>, GitError> {
+        if !self.read_tree(id)? {
+            return Ok(None);
+        }
+        Ok(parsed(&self.buffer, id).map(|entries| by_name(&entries, &mut self.unusable)))
+    }
+
+    /// Like [`Trees::entries`] for two trees, without the entries that both have. Also returns the
+    /// number of all their entries.
+    pub(super) fn differing_entries(
+        &mut self,
+        old_id: &oid,
+        new_id: &oid,
+    ) -> Result<Option<(Entries, Entries, usize)>, GitError> {
+        if !self.read_tree(old_id)? {
+            return Ok(None);
+        }
+        let old = self.buffer.clone();
+        if !self.read_tree(new_id)? {
+            return Ok(None);
+        }
+        let (Some(old), Some(new)) = (parsed(&old, old_id), parsed(&self.buffer, new_id)) else {
+            return Ok(None);
+        };
+        let (mut removed, mut added) = (Vec::<EntryRef<'_>>::new(), Vec::<EntryRef<'_>>::new());
+        let (mut old_rest, mut new_rest) = (old.iter().peekable(), new.iter().peekable());
+        while let (Some(&before), Some(&after)) = (old_rest.peek(), new_rest.peek()) {
+            if before == after {
+                old_rest.next();
+                new_rest.next();
+            } else if before < after {
+                removed.extend(old_rest.next());
+            } else {
+                added.extend(new_rest.next());
+            }
+        }
+        removed.extend(old_rest);
+        added.extend(new_rest);
+        let unusable = &mut self.unusable;
+        Ok(Some((by_name(&removed, unusable), by_name(&added, unusable), old.len() + new.len())))
+    }
+
+    /// Reads a tree into the buffer; returns `false` if it is missing or damaged.
+    fn read_tree(&mut self, id: &oid) -> Result<bool, GitError> {
         match self.reader.read(id, MAX_STRUCTURE_BYTES, &mut self.buffer) {
-            Ok(Kind::Tree) => {}
-            Ok(_) | Err(ReadError::Missing | ReadError::Corrupt(_) | ReadError::TooLarge(_)) => {
-                return Ok(None);
-            }
-            Err(error @ ReadError::Failed(_)) => return Err(unreadable(id, error)),
+            Ok(kind) => Ok(kind == Kind::Tree),
+            Err(ReadError::Missing | ReadError::Corrupt(_) | ReadError::TooLarge(_)) => Ok(false),
+            Err(error @ ReadError::Failed(_)) => Err(unreadable(id, error)),
         }
-        let mut entries = Entries::new();
-        for entry in TreeRefIter::from_bytes(&self.buffer, id.kind()) {
-            let Ok(entry) = entry else { return Ok(None) };
-            let name = entry.filename.to_vec();
-            if name.is_empty() || name.contains(&b'/') || name.contains(&0) {
-                self.unusable += 1;
-                continue;
-            }
-            entries.push((name, Entry { kind: entry.mode.kind(), id: entry.oid.to_owned() }));
-        }
-        // Git sorts folders as if they ended in a slash, but lookups by name need the plain order.
-        entries.sort_by(|a, b| a.0.cmp(&b.0));
-        entries.dedup_by(|a, b| a.0 == b.0);
-        Ok(Some(entries))
     }
 
     fn attribute_rules(&mut self, files: &[FileEntry]) -> Attributes {
@@ -326,6 +353,27 @@ impl<'r, 'a> Trees<'r, 'a> {
     fn folder(&mut self, id: &oid) -> Result<Entries, GitError> {
         self.entries(id)?.ok_or_else(|| unreadable(id, "the folder is missing or damaged"))
     }
+}
+
+fn parsed<'t>(tree: &'t [u8], id: &oid) -> Option<Vec<EntryRef<'t>>> {
+    TreeRefIter::from_bytes(tree, id.kind()).map(Result::ok).collect()
+}
+
+/// Sorts entries by name, and counts those with impossible names instead of returning them.
+fn by_name(all: &[EntryRef<'_>], unusable: &mut u64) -> Entries {
+    let mut entries = Entries::with_capacity(all.len());
+    for entry in all {
+        let name = entry.filename.to_vec();
+        if name.is_empty() || name.contains(&b'/') || name.contains(&0) {
+            *unusable += 1;
+            continue;
+        }
+        entries.push((name, Entry { kind: entry.mode.kind(), id: entry.oid.to_owned() }));
+    }
+    // Git sorts folders as if they ended in a slash, but lookups by name need the plain order.
+    entries.sort_by(|a, b| a.0.cmp(&b.0));
+    entries.dedup_by(|a, b| a.0 == b.0);
+    entries
 }
 
 fn unreadable(id: &oid, detail: impl ToString) -> GitError {

@@ -1,4 +1,4 @@
-//! Background threads that index the commits of repositories, and merge the segments of these.
+//! Background threads that index the commits of repositories, and merge their segments.
 //!
 //! Each step compares the index with the mirror, reads the newest commits that the index lacks, and
 //! stores them atomically, so nothing else needs to survive a restart. A repository that has changed
@@ -27,7 +27,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(60);
 const SHORT_STEP: Duration = Duration::from_millis(250);
 const LONG_STEP: Duration = Duration::from_secs(20);
 /// A step ends with the commit that reaches this size.
-const STEP_BYTES: usize = 16 << 20;
+const STEP_BYTES: usize = 32 << 20;
 /// With more new commits than this, all commits are listed again.
 const MAX_PUSHED: usize = 5_000;
 
@@ -45,7 +45,8 @@ pub struct HistoryTotals {
 
 impl RepoManager {
     /// Starts to index the newest `max_commits` commits of each repository, for `type:diff` and
-    /// `type:commit`. With 0, indexed commits are deleted. Only the first call counts.
+    /// `type:commit`. With 0, indexed commits are deleted, and `rev:` finds only indexed revisions.
+    /// Only the first call counts.
     pub fn index_history(&self, max_commits: u64) {
         self.inner.max_commits.get_or_init(|| max_commits);
         self.inner.backlog.commits.wake();
@@ -69,7 +70,7 @@ fn pending(inner: &Inner) -> Vec<RepositoryId> {
     infos.filter(|info| has_history(info)).map(|info| info.id).collect()
 }
 
-/// The first part of a repository has the history of all.
+/// If a repository is split into parts, its first part holds the whole history.
 fn has_history(info: &RepositoryInfo) -> bool {
     !is_of_documents(&info.tenant) && info.whole() == info.id
 }
@@ -228,7 +229,7 @@ impl Step<'_> {
         Ok(Some(coverage))
     }
 
-    /// Lists only the new commits, if revisions have done nothing but gain some or disappear.
+    /// Lists only the new commits, if every revision was fast-forwarded, deleted or left unchanged.
     fn pushed(
         &self,
         trees: &mut Trees<'_, '_>,

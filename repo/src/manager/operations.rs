@@ -1,8 +1,8 @@
 //! Operations on repositories on behalf of a caller. Repositories of other tenants count as missing.
 
 use aeterna_access::{Caller, SignIn};
-use aeterna_index::RepositoryId;
 use aeterna_index::search::Visible;
+use aeterna_index::{OmittedChange, RepositoryId};
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -391,6 +391,22 @@ impl<'a> Operations<'a> {
                 revisions: file.revisions,
             });
             Ok(files.collect())
+        })
+        .await
+    }
+
+    /// Lists changes whose lines are not in the index of the history, newest first, starting after
+    /// the position `after`.
+    pub async fn changes_not_indexed(
+        &self,
+        id: RepositoryId,
+        after: Option<Vec<u8>>,
+        limit: usize,
+    ) -> Result<Vec<OmittedChange>, ManagerError> {
+        self.existing(id).await?;
+        let index = self.manager.inner.index.clone();
+        blocking::run("not-indexed", move || {
+            Ok(index.shard_of(id)?.omitted_changes(id, after.as_deref(), limit)?)
         })
         .await
     }

@@ -16,11 +16,16 @@ use crate::git::{GitError, Mirror, MirrorSource, ObjectDb, Trees, node};
 use crate::repository::Revision;
 
 const NO_MIRROR: &str = "the node that searched them has no git mirror yet; try again";
+const SHALLOW: &str = "the server lacks commits that old, as in a shallow clone";
 
-/// The index holds this, and the manager holds the index.
+/// The reference is weak because the manager owns the index, which owns this.
 pub(super) struct Mirrors(pub(super) Weak<Inner>);
 
 impl RevisionSource for Mirrors {
+    fn is_enabled(&self) -> bool {
+        self.0.upgrade().is_none_or(|inner| inner.max_commits.get() != Some(&0))
+    }
+
     fn open(
         &self,
         repository: &RepositoryInfo,
@@ -70,7 +75,7 @@ impl CommitSource for Commits {
         let Some(second) = wanted.before else { return Ok(Some(start.to_string())) };
         let mut reader = self.objects.reader();
         let found = last_before(&mut Trees::new(&mut reader, usize::MAX, stop), start, second);
-        Ok(found.map_err(explain)?.map(|commit| commit.to_string()))
+        Ok(found?.map(|commit| commit.to_string()))
     }
 
     fn list(&self, commit: &str, stop: &dyn Fn() -> bool) -> Result<Vec<FileEntry>, String> {
@@ -90,10 +95,10 @@ fn last_before(
     trees: &mut Trees<'_, '_>,
     start: ObjectId,
     second: i64,
-) -> Result<Option<ObjectId>, GitError> {
+) -> Result<Option<ObjectId>, String> {
     let mut next = Some(start);
     while let Some(id) = next {
-        let Some(commit) = node(trees, id)? else { break };
+        let commit = node(trees, id).map_err(explain)?.ok_or(SHALLOW)?;
         if commit.seconds < second {
             return Ok(Some(id));
         }
@@ -102,7 +107,7 @@ fn last_before(
     Ok(None)
 }
 
-/// Words an error for the caller of a search, who is not to see paths of the server.
+/// Returns a message for the caller of a search. It must not contain paths of the server.
 fn explain(error: impl Into<ManagerError>) -> String {
     match error.into() {
         error @ (ManagerError::AmbiguousRevision { .. }
