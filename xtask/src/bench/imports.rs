@@ -27,7 +27,7 @@ pub(crate) fn clone_bare(git_dir: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
-fn init_bare(git_dir: &Path) -> Result<()> {
+pub(super) fn init_bare(git_dir: &Path) -> Result<()> {
     let arguments = ["init", "--quiet", "--bare", "--initial-branch=main"];
     children::output(Command::new("git").args(arguments).arg(git_dir))?;
     Ok(())
@@ -94,7 +94,7 @@ pub(crate) fn make_folders(corpus: &Corpus, folder: &Path) -> Result<Vec<PathBuf
 }
 
 /// Returns the bare repositories in a folder, and creates them if they are missing.
-fn made_once(folder: &Path, make: impl FnOnce() -> Result<()>) -> Result<Vec<PathBuf>> {
+pub(super) fn made_once(folder: &Path, make: impl FnOnce() -> Result<()>) -> Result<Vec<PathBuf>> {
     let done = folder.join("done");
     if !done.is_file() {
         if folder.exists() {
@@ -188,13 +188,13 @@ fn import_copy(corpus: &Corpus, number: usize, folder: &Path) -> Result<()> {
 }
 
 /// A running `git fast-import`, which writes one pack and no loose objects.
-struct FastImport {
+pub(super) struct FastImport {
     process: Running,
     input: BufWriter<ChildStdin>,
 }
 
 impl FastImport {
-    fn start(git_dir: &Path) -> Result<Self> {
+    pub(super) fn start(git_dir: &Path) -> Result<Self> {
         let (process, input) = Running::start_with_input(
             Command::new("git")
                 .arg("--git-dir")
@@ -206,16 +206,22 @@ impl FastImport {
     }
 
     fn commit(&mut self, branch: &str, message: &str, onto_existing: bool) -> Result<()> {
-        writeln!(self.input, "commit {branch}")?;
-        writeln!(self.input, "committer benchmark <benchmark@localhost> 1767225600 +0000")?;
-        writeln!(self.input, "data {}\n{message}", message.len())?;
+        self.commit_at(branch, message, "1767225600")?;
         if onto_existing {
             writeln!(self.input, "from {branch}^0")?;
         }
         Ok(())
     }
 
-    fn file(&mut self, path: &Path, content: &[u8]) -> Result<()> {
+    /// Starts a commit that follows the previous one of this import.
+    pub(super) fn commit_at(&mut self, branch: &str, message: &str, seconds: &str) -> Result<()> {
+        writeln!(self.input, "commit {branch}")?;
+        writeln!(self.input, "committer benchmark <benchmark@localhost> {seconds} +0000")?;
+        writeln!(self.input, "data {}\n{message}", message.len())?;
+        Ok(())
+    }
+
+    pub(super) fn file(&mut self, path: &Path, content: &[u8]) -> Result<()> {
         write!(self.input, "M 100644 inline ")?;
         self.input.write_all(&quoted(path))?;
         writeln!(self.input, "\ndata {}", content.len())?;
@@ -224,7 +230,7 @@ impl FastImport {
         Ok(())
     }
 
-    fn finish(self) -> Result<()> {
+    pub(super) fn finish(self) -> Result<()> {
         let Self { process, input } = self;
         drop(input.into_inner().context("cannot write to git fast-import")?);
         let status = process.wait()?;

@@ -1,6 +1,7 @@
 //! `cargo xtask bench history`: searches the history of real repositories, and compares the answers with git's.
 
 mod oracle;
+mod small;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -43,6 +44,9 @@ pub(super) struct Options {
     /// Words of changes, words of messages, and commits that are sampled from each repository
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
     samples: u16,
+    /// Number of repositories for the last measurement; small ones are cut from the histories to reach it
+    #[arg(long, default_value_t = 1_000)]
+    many: usize,
     /// Seed of the random choices
     #[arg(long, default_value_t = 61)]
     seed: u64,
@@ -89,22 +93,29 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let samples = repositories.into_iter().map(|one| Sample::of(one, options));
     let samples = samples.collect::<Result<Vec<_>>>()?;
 
+    let sources: Vec<&Repository> = samples.iter().map(|one| &one.repository).collect();
+    let section = children::section("cutting small repositories");
+    let small =
+        small::repositories(&sources, options.many.saturating_sub(sources.len()), options.seed)?;
+    section.done();
+    let (expected, time_of_git) = ask_git(&samples)?;
+
     let data = folder.join("data");
     index_code(&binary, &data, &samples)?;
     let section = children::section(&format!("indexing {commits} commits"));
     let server = Aeterna::serve(&binary, &data, None)?;
     let client = Client::new(server.address());
-    let is_whole = |answer: &Value| {
-        let mut skipped = answer["skipped"].as_array().into_iter().flatten();
-        skipped.all(|one| one["reason"] == "fileNotIndexed")
-    };
-    poll(&client, "type:commit count:1", SLOW_POLL, is_whole)?;
+    wait_for_history(&client)?;
     let (processor, size) = (server.state()?.cpu, history_bytes(&data)?);
     section.done();
 
-    let mut rows = first_pages(&client, &samples)?;
+    let mut rows = first_pages(&client, &samples, &format!("{} repositories", samples.len()))?;
     rows.extend(at_commits(&client, &samples)?);
-    rows.extend(comparisons(&client, &samples)?);
+    rows.extend(comparisons(&client, &samples, &expected)?);
+    rows.push(format!(
+        "| `git log -G` for one word in each repository | {:.0} processor seconds | |",
+        time_of_git.as_secs_f64()
+    ));
     let times = ratio(to_f64(size), to_f64(text));
     let speed = to_f64(commits as u64) / processor;
     let pushes = spread(&pushes(&server, &client, (&pushed_name, &upstream))?);
@@ -116,6 +127,9 @@ pub(super) fn run(options: &Options) -> Result<()> {
         format!("| indexing | {speed:.0} commits per processor second | 1,500 |"),
         format!("| from a push until `type:diff` finds it | {pushes} | 1 s |"),
     ]);
+    if !small.is_empty() {
+        rows.extend(among_many(&server, &client, &samples, &small)?);
+    }
     server.stop()?;
     fs::remove_dir_all(&folder)?;
 
@@ -137,6 +151,48 @@ pub(super) fn run(options: &Options) -> Result<()> {
         fs::write(&document, replaced(&fs::read_to_string(&document)?, &table, (BEGIN, END))?)?;
     }
     Ok(())
+}
+
+/// Returns the commits of `git log -G` for each sampled word of each repository, and its processor time for one word.
+fn ask_git(samples: &[Sample]) -> Result<(Vec<Vec<BTreeSet<String>>>, Duration)> {
+    let section = children::section("running git log -G");
+    let (mut expected, mut time) = (Vec::new(), Duration::ZERO);
+    for Sample { repository, changed, .. } in samples {
+        time += repository.time_of_git(&changed[0])?;
+        expected.push(repository.changing(changed)?);
+    }
+    section.done();
+    Ok((expected, time))
+}
+
+fn wait_for_history(client: &Client) -> Result<()> {
+    poll(client, "type:commit count:1", SLOW_POLL, |answer| {
+        let mut skipped = answer["skipped"].as_array().into_iter().flatten();
+        skipped.all(|one| one["reason"] == "fileNotIndexed")
+    })
+}
+
+/// Adds the small repositories, and times the first pages again.
+fn among_many(
+    server: &Aeterna,
+    client: &Client,
+    samples: &[Sample],
+    small: &[PathBuf],
+) -> Result<Vec<String>> {
+    let section = children::section(&format!("indexing {} small repositories", small.len()));
+    for (number, git_dir) in small.iter().enumerate() {
+        server.add(git_dir, &format!("small/{number}"))?;
+    }
+    let count = samples.len() + small.len();
+    server.wait_until(Stage::Symbols, count, DEADLINE)?;
+    wait_for_history(client)?;
+    section.done();
+    let scope = format!(
+        "{count} repositories: these, and {} with {} of their changes to one file",
+        small.len(),
+        small::COMMITS
+    );
+    first_pages(client, samples, &scope)
 }
 
 /// Indexes everything but the history, so that the next start spends its processor time on that alone.
@@ -197,7 +253,7 @@ fn spread(times: &[Duration]) -> String {
 }
 
 /// Times searches of all repositories, after one pass that warms the page cache.
-fn first_pages(client: &Client, samples: &[Sample]) -> Result<Vec<String>> {
+fn first_pages(client: &Client, samples: &[Sample], scope: &str) -> Result<Vec<String>> {
     let changed: Vec<&String> = samples.iter().flat_map(|one| &one.changed).collect();
     let mentioned: Vec<&String> = samples.iter().flat_map(|one| &one.mentioned).collect();
     let mut rows = Vec::new();
@@ -207,7 +263,7 @@ fn first_pages(client: &Client, samples: &[Sample]) -> Result<Vec<String>> {
         pass()?;
         let times = spread(&pass()?);
         rows.push(format!(
-            "| first page of `type:{kind}`, all repositories | {times} | p50 20 ms, p95 100 ms |"
+            "| first page of `type:{kind}`, {scope} | {times} | p50 20 ms, p95 100 ms |"
         ));
     }
     Ok(rows)
@@ -237,20 +293,22 @@ fn at_commits(client: &Client, samples: &[Sample]) -> Result<Vec<String>> {
     ])
 }
 
-fn comparisons(client: &Client, samples: &[Sample]) -> Result<Vec<String>> {
+fn comparisons(
+    client: &Client,
+    samples: &[Sample],
+    expected: &[Vec<BTreeSet<String>>],
+) -> Result<Vec<String>> {
     let section = children::section("comparing with git log");
     let (mut diffs, mut messages) = (Agreement::default(), Agreement::default());
-    let mut time_of_git = Duration::ZERO;
-    for Sample { repository, changed, mentioned, .. } in samples {
-        let query = |kind, word| format!("type:{kind} repo:{} content:\"{word}\"", repository.name);
-        time_of_git += repository.time_of_git(&changed[0])?;
-        for (word, expected) in changed.iter().zip(repository.changing(changed)?) {
-            diffs.check(client, (&query("diff", word), "commit"), &expected)?;
+    for (Sample { repository, changed, mentioned, .. }, expected) in samples.iter().zip(expected) {
+        let query = |start, word| format!("repo:{} {start}\"{word}\"", repository.name);
+        for (word, expected) in changed.iter().zip(expected) {
+            diffs.check(client, (&query("type:diff content:", word), "commit"), expected)?;
         }
         for word in mentioned {
             messages.check(
                 client,
-                (&query("commit", word), "commit"),
+                (&query("type:commit message:", word), "commit"),
                 &repository.mentioning(word)?,
             )?;
         }
@@ -259,10 +317,6 @@ fn comparisons(client: &Client, samples: &[Sample]) -> Result<Vec<String>> {
     Ok(vec![
         format!("| `type:diff` against `git log -G` | {diffs} | equal |"),
         format!("| `type:commit` against `git log --grep` | {messages} | equal |"),
-        format!(
-            "| `git log -G` for one word, all repositories | {} | |",
-            children::seconds(time_of_git)
-        ),
     ])
 }
 

@@ -2,13 +2,18 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use aeterna_testkit::Random;
 use anyhow::{Context, Result, bail};
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike;
+use serde::{Deserialize, Serialize};
 
 use crate::bench::corpus::git;
+use crate::paths;
 
 /// Minimum length of a sampled word.
 const WORD_BYTES: usize = 8;
@@ -18,6 +23,27 @@ const TRIES: usize = 200;
 const PLAIN_DIFF: [&str; 4] = ["--no-ext-diff", "--no-textconv", "--diff-algorithm=myers", "-M"];
 /// Commits in one command line.
 const COMMITS_PER_CALL: usize = 5_000;
+
+/// The result of one `git log -G`.
+#[derive(Serialize, Deserialize)]
+struct Log {
+    commits: BTreeSet<String>,
+    processor: Duration,
+}
+
+/// Returns a file name for a cached result that depends on these inputs.
+pub(super) fn key_of(inputs: &impl Hash) -> String {
+    let mut hasher = DefaultHasher::new();
+    inputs.hash(&mut hasher);
+    format!("{:016x}", hasher.finish())
+}
+
+/// Returns the processor time of all child processes that have exited.
+fn time_of_children() -> Result<Duration> {
+    let usage = getrusage(UsageWho::RUSAGE_CHILDREN)?;
+    let microseconds = (usage.user_time() + usage.system_time()).num_microseconds();
+    Ok(Duration::from_micros(microseconds.try_into()?))
+}
 
 pub(super) struct Repository {
     pub(super) name: String,
@@ -90,25 +116,37 @@ impl Repository {
         bail!("{TRIES} commits of {} have no word of {WORD_BYTES} characters", self.name)
     }
 
-    fn log_of_changes(&self, regex: &str, from: &[&str]) -> Result<BTreeSet<String>> {
-        self.lines(&[&["log", "--format=%H", "-G", regex], &PLAIN_DIFF[..], from].concat())
+    /// Runs `git log -G`. It takes longer than the rest of the benchmark, so later runs reuse its result and its time.
+    fn log_of_changes(&self, regex: &str, from: &[&str]) -> Result<Log> {
+        let arguments = [&["log", "--format=%H", "-G", regex], &PLAIN_DIFF[..], from].concat();
+        let folder = paths::cache()?.join("bench/history-logs");
+        let file = folder.join(key_of(&(self.commits.first(), &arguments)));
+        if let Some(log) = fs::read(&file).ok().and_then(|text| serde_json::from_slice(&text).ok())
+        {
+            return Ok(log);
+        }
+        let before = time_of_children()?;
+        let commits = self.lines(&arguments)?;
+        let log = Log { commits, processor: time_of_children()?.saturating_sub(before) };
+        fs::create_dir_all(&folder)?;
+        fs::write(file, serde_json::to_vec(&log)?)?;
+        Ok(log)
     }
 
-    /// Measures `git log -G` over the whole history.
+    /// Returns the processor time of `git log -G` over the whole history.
     pub(super) fn time_of_git(&self, word: &str) -> Result<Duration> {
-        let started = Instant::now();
-        self.log_of_changes(word, &["HEAD"])?;
-        Ok(started.elapsed())
+        Ok(self.log_of_changes(word, &["HEAD"])?.processor)
     }
 
     /// Returns the commits of `git log -G` for each word. The whole history is read once, for all of them.
     pub(super) fn changing(&self, words: &[String]) -> Result<Vec<BTreeSet<String>>> {
         let any = self.log_of_changes(&words.join("|"), &["HEAD"])?;
-        let any: Vec<&str> = any.iter().map(String::as_str).collect();
+        let any: Vec<&str> = any.commits.iter().map(String::as_str).collect();
         let of_word = |word: &String| {
             let mut found = BTreeSet::new();
             for commits in any.chunks(COMMITS_PER_CALL) {
-                found.extend(self.log_of_changes(word, &[&["--no-walk"], commits].concat())?);
+                let from = [&["--no-walk"], commits].concat();
+                found.extend(self.log_of_changes(word, &from)?.commits);
             }
             Ok(found)
         };
