@@ -25,6 +25,7 @@ const HISTORY_NARROWING: usize = 2;
 enum Codec<'a> {
     Code(Compressor<'a>),
     History(ZstdCompressor),
+    Temporary,
 }
 
 /// Units to append to a segment. Their numbers start at 0 in each block.
@@ -66,6 +67,7 @@ impl<'a> Block<'a> {
             codec: match layout {
                 Layout::Code => Codec::Code(Compressor::new(dictionary)?),
                 Layout::History => Codec::History(ZstdCompressor::new(dictionary)?),
+                Layout::Temporary => Codec::Temporary,
             },
             done: BlockOutput::default(),
         })
@@ -127,7 +129,7 @@ impl<'a> Block<'a> {
         self.end_run();
         let by_size = narrowing(self.done.content_bytes, self.done.units.len());
         self.done.narrowing = match self.codec {
-            Codec::Code(_) => by_size,
+            Codec::Code(_) | Codec::Temporary => by_size,
             Codec::History(_) => by_size.max(HISTORY_NARROWING),
         };
         self.done.sieve = self.sieve.take(self.done.narrowing);
@@ -155,10 +157,17 @@ impl<'a> Block<'a> {
         self.collect(text);
     }
 
+    fn has_sieve(&self) -> bool {
+        !matches!(self.codec, Codec::Temporary)
+    }
+
     fn collect(&mut self, text: &[u8]) {
+        let has_sieve = self.has_sieve();
         forms(text, &mut self.folded, |form| {
             self.collector.add_form(form);
-            self.sieve.add_form(form);
+            if has_sieve {
+                self.sieve.add_form(form);
+            }
         });
     }
 
@@ -176,11 +185,14 @@ impl<'a> Block<'a> {
             self.done.unlisted.push(self.done.units.len() as u32);
         }
         self.collector.end_unit(listed);
-        self.sieve.end_unit();
+        if self.has_sieve() {
+            self.sieve.end_unit();
+        }
         let offset = self.done.content.len() as u64;
         let stored = match &mut self.codec {
             Codec::Code(compressor) => compressor.compress(&self.open)?,
             Codec::History(compressor) => compressor.compress(&self.open)?,
+            Codec::Temporary => self.open.as_slice(),
         };
         self.done.content.extend_from_slice(stored);
         self.done.units.push(Unit {

@@ -104,6 +104,20 @@ impl SectionWriter {
 
     /// Writes the checksums and the footer, syncs the file, and returns its length.
     pub(crate) fn finish(mut self) -> Result<u64, IndexError> {
+        let length = self.write_footer()?;
+        self.file.sync_all().map_err(IndexError::io("cannot sync", &self.path))?;
+        self.finished = true;
+        Ok(length)
+    }
+
+    /// Like [`SectionWriter::finish`], for a file that need not survive a crash.
+    pub(crate) fn finish_unsynced(mut self) -> Result<u64, IndexError> {
+        let length = self.write_footer()?;
+        self.finished = true;
+        Ok(length)
+    }
+
+    fn write_footer(&mut self) -> Result<u64, IndexError> {
         if self.in_page > 0 {
             self.pages.push(self.hasher.digest());
         }
@@ -122,8 +136,6 @@ impl SectionWriter {
         tail.extend_from_slice(&xxh3_64(&tail).to_le_bytes());
         tail.extend_from_slice(MAGIC);
         self.write(&tail)?;
-        self.file.sync_all().map_err(IndexError::io("cannot sync", &self.path))?;
-        self.finished = true;
         Ok(self.length + tail.len() as u64)
     }
 

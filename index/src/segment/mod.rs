@@ -516,7 +516,9 @@ impl<'a> View<'a> {
             return Err(self.segment.file.damaged(format!("unit {unit} is larger than a unit")));
         }
         let is_valid = match self.segment.meta.layout {
-            Layout::Code => decompress(stored, length, self.segment.number, self.dictionary, into),
+            Layout::Code | Layout::Temporary => {
+                decompress(stored, length, self.segment.number, self.dictionary, into)
+            }
             Layout::History => {
                 let zstd = self.segment.zstd.get_or_init(|| ZstdDecompressor::new(self.dictionary));
                 zstd.decompress(stored, length, into)

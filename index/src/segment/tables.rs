@@ -89,6 +89,8 @@ pub(crate) enum Layout {
     /// For [commits](crate::commit). Units are compressed with Zstandard, sieves are narrow, and the path lists have
     /// only the paths of changed files.
     History,
+    /// For files that a search waits for. Units are not compressed and have no sieve, and the file is not synced.
+    Temporary,
 }
 
 impl Layout {

@@ -222,7 +222,10 @@ impl OpenSegment {
         let omitted = self.blobs.iter().filter(|blob| blob.omitted != 0).count() as u64;
         Ok(Built {
             id: self.id,
-            bytes: self.writer.finish()?,
+            bytes: match layout {
+                Layout::Code | Layout::History => self.writer.finish()?,
+                Layout::Temporary => self.writer.finish_unsynced()?,
+            },
             path: self.path,
             content_bytes: self.content_bytes,
             omitted,
@@ -254,7 +257,7 @@ impl OpenSegment {
                 ..*record
             });
             collector.add(match meta.layout {
-                Layout::Code => &document.entry.path,
+                Layout::Code | Layout::Temporary => &document.entry.path,
                 Layout::History => file_path(&document.entry.path).unwrap_or_default(),
             });
             let last = index + 1 == self.documents.len();

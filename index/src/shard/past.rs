@@ -372,7 +372,7 @@ impl PastRevisions {
             repository: &wanted.repository.name,
             next_id: &self.next_id,
             own_contents: true,
-            layout: Layout::Code,
+            layout: Layout::Temporary,
         };
         let built = builder.build(&documents)?;
         let opened: Result<Vec<_>, _> = built.iter().map(|one| Segment::open(&one.path)).collect();
