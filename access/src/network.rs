@@ -253,8 +253,11 @@ mod tests {
     #[tokio::test]
     async fn a_name_with_a_private_address_is_refused_unless_allowed() {
         let refused = resolve(PUBLIC, &["10.0.0.1"]).await.unwrap_err();
-        let said = refused.to_string();
-        assert!(said.starts_with("login.example.com has the private address 10.0.0.1"), "{said}");
+        let message = refused.to_string();
+        assert!(
+            message.starts_with("login.example.com has the private address 10.0.0.1"),
+            "{message}"
+        );
         assert_eq!(resolve(PRIVATE, &["10.0.0.1", "127.0.0.1"]).await, Ok(2));
     }
 

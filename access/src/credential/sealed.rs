@@ -185,8 +185,8 @@ mod tests {
         let sealed = keys(&[FIRST]).seal(7, text("hunter2")).unwrap();
         assert!(!sealed.windows(7).any(|bytes| bytes == b"hunter2"));
         assert_eq!(*keys(&[SECOND, "", FIRST]).open(7, &sealed).unwrap(), b"hunter2");
-        let said = keys(&[SECOND]).open(7, &sealed).unwrap_err().to_string();
-        assert!(said.contains("another key"), "{said}");
+        let message = keys(&[SECOND]).open(7, &sealed).unwrap_err().to_string();
+        assert!(message.contains("another key"), "{message}");
         keys(&[FIRST]).open(8, &sealed).unwrap_err();
         assert_ne!(keys(&[FIRST]).seal(7, text("hunter2")).unwrap(), sealed);
     }

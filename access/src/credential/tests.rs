@@ -93,14 +93,14 @@ async fn http_and_expired_credentials_are_withheld_with_a_reason() {
     let mut new = password("git.example.com", "secret");
     let added = store.add("acme", new.clone(), "ann").await.unwrap();
     let plain = remote(Protocol::Http, "/a");
-    let said = given(&store, "acme", plain).await.unwrap();
-    assert!(said.contains("http://") && said.contains("--allow-http"), "{said}");
+    let message = given(&store, "acme", plain).await.unwrap();
+    assert!(message.contains("http://") && message.contains("--allow-http"), "{message}");
     let past = Some(OffsetDateTime::now_utc() - time::Duration::hours(1));
     let ended =
         Replacement { secret: Some(new.secret.clone()), expires_at: past, ..Default::default() };
     store.rotate("acme", added.id, ended).await.unwrap();
-    let said = given(&store, "acme", remote(Protocol::Https, "/a")).await.unwrap();
-    assert!(said.contains("expired") && said.contains("rotate git.example.com"), "{said}");
+    let message = given(&store, "acme", remote(Protocol::Https, "/a")).await.unwrap();
+    assert!(message.contains("expired") && message.contains("rotate git.example.com"), "{message}");
     store.remove("acme", added.id).await.unwrap();
     new.allow_http = true;
     store.add("acme", new, "ann").await.unwrap();

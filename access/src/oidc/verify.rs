@@ -213,8 +213,8 @@ mod tests {
         let claims = fake.claims("ann");
         let unknown = TestKey::new("unknown").sign(&claims);
         assert_eq!(refused_token(&fake, &unknown).await, TokenRefusal::UnknownKey);
-        let pretender = TestKey::new("first").sign(&claims);
-        assert_eq!(refused_token(&fake, &pretender).await, TokenRefusal::Signature);
+        let forged = TestKey::new("first").sign(&claims);
+        assert_eq!(refused_token(&fake, &forged).await, TokenRefusal::Signature);
     }
 
     #[tokio::test]

@@ -34,7 +34,6 @@ pub(super) struct Principal {
     context: Context,
 }
 
-/// Input of one Cedar decision.
 pub(super) struct DecisionInput {
     pub(super) request: Request,
     pub(super) entities: Entities,

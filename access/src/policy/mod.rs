@@ -115,8 +115,8 @@ impl PolicyEvaluator {
     /// Rejects values that can never occur, because a `forbid` with one has no effect. Values that the policies
     /// `before` already had only cause a warning.
     pub fn check_values(&self, before: &Self) -> Result<(), PolicyError> {
-        let was_there = |value: &String| before.impossible.iter().any(|(known, _)| known == value);
-        let new = self.impossible.iter().filter(|(value, _)| !was_there(value));
+        let is_known = |value: &String| before.impossible.iter().any(|(known, _)| known == value);
+        let new = self.impossible.iter().filter(|(value, _)| !is_known(value));
         let new: Vec<Finding> = new.map(|(_, finding)| finding.clone()).collect();
         if new.is_empty() { Ok(()) } else { Err(documents::invalid(new)) }
     }
