@@ -18,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) fn request_final_state(world: &Testbed, remotes: &[Remote], gone: &[String]) {
     let until = Instant::now() + INDEXING_TIMEOUT;
     let mut turn = world.nodes.iter().cycle();
-    let mut there = Vec::new();
+    let mut present = Vec::new();
     let mut ask_next =
         |call: Call| turn.next().map(|node| send_request(world, JUDGE, node, call, ""));
     for name in gone {
@@ -37,17 +37,17 @@ pub(crate) fn request_final_state(world: &Testbed, remotes: &[Remote], gone: &[S
             };
             if is_done || Instant::now() >= until {
                 if matches!(shown, Some(Answer::Shown { .. })) {
-                    there.push(remote);
+                    present.push(remote);
                 }
                 break;
             }
             std::thread::sleep(POLL_INTERVAL);
         }
     }
-    for remote in &there {
+    for remote in &present {
         ask_next(Call::Sync(remote.name.clone()));
     }
-    for remote in &there {
+    for remote in &present {
         loop {
             let shown = ask_next(Call::Show(remote.name.clone()));
             let is_newest = matches!(&shown, Some(Answer::Shown { state, commit: Some(commit) })

@@ -71,7 +71,6 @@ impl Call {
         }
     }
 
-    /// Returns a name for the kind of call.
     pub(crate) fn kind_name(&self) -> &'static str {
         match self {
             Self::Add(_) => "add",

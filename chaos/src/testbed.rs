@@ -95,7 +95,6 @@ impl Testbed {
         self.nodes.iter().find_map(leads)
     }
 
-    /// Returns a node's index.
     pub(crate) fn index_of(&self, name: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node.name == name)
     }

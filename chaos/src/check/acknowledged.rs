@@ -40,12 +40,12 @@ pub(super) fn check(entries: &[Entry], facts: &Model, verdict: &mut Verdict) {
             }
         }
     }
-    let there: BTreeSet<&str> = last
+    let present: BTreeSet<&str> = last
         .iter()
         .filter(|(_, operation)| matches!(operation.answer, Answer::Shown { .. }))
         .map(|(name, _)| *name)
         .collect();
-    check_final_searches(&asked, &there, facts, verdict);
+    check_final_searches(&asked, &present, facts, verdict);
 }
 
 /// Checks that an added repository exists unless its removal was requested, and that a removed one does not exist.
@@ -93,7 +93,7 @@ fn check_promised_commits(
 /// Checks that the judge's last search through each node found exactly the newest commit of each existing repository.
 fn check_final_searches(
     asked: &[&Operation],
-    there: &BTreeSet<&str>,
+    present: &BTreeSet<&str>,
     facts: &Model,
     verdict: &mut Verdict,
 ) {
@@ -113,7 +113,7 @@ fn check_final_searches(
             continue;
         };
         let names: BTreeSet<&str> = repositories.keys().map(String::as_str).collect();
-        for name in names.symmetric_difference(there) {
+        for name in names.symmetric_difference(present) {
             let how = if names.contains(name) { "finds" } else { "does not find" };
             verdict.violation(at, format!("at the end {node} {how} {name}"));
         }

@@ -123,14 +123,14 @@ fn take(operation: &Operation, numbers: &HashMap<&str, u32>, facts: &mut Model) 
 impl Repository {
     /// Records a promise to index the commits that existed at the time of the request.
     fn promise(&mut self, asked: Micros) {
-        let there = self.commits.iter().filter(|(_, begun)| *begun < asked).count();
-        self.promised = self.promised.max(u32::try_from(there).unwrap_or(u32::MAX));
+        let count = self.commits.iter().filter(|(_, begun)| *begun < asked).count();
+        self.promised = self.promised.max(u32::try_from(count).unwrap_or(u32::MAX));
     }
 
     /// Returns the number of the newest commit that may have existed at a time.
     pub(super) fn newest(&self, at: Micros) -> u32 {
-        let there = self.commits.iter().filter(|(_, begun)| *begun < at).count();
-        u32::try_from(there).unwrap_or(u32::MAX)
+        let count = self.commits.iter().filter(|(_, begun)| *begun < at).count();
+        u32::try_from(count).unwrap_or(u32::MAX)
     }
 
     /// Returns whether the repository may be missing from an answer that ended at this time.
