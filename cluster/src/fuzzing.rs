@@ -36,8 +36,8 @@ pub fn message(bytes: &[u8]) {
             map.apply(Command::Remove { node });
         }
         assert_eq!(map.broken_invariant(), None);
-        let anew = map.recreated(1, &Default::default());
-        assert_eq!(anew.broken_invariant(), None);
+        let recreated = map.recreated(1, &Default::default());
+        assert_eq!(recreated.broken_invariant(), None);
     }
 }
 

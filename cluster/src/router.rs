@@ -27,7 +27,7 @@ const PULL_DEADLINE: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     pub name: NodeName,
-    /// gRPC address, `host:port`. Empty for this node until it has heard of its own.
+    /// gRPC address, `host:port`. Empty for this node until gossip shows its address.
     pub address: String,
     /// Whether the node is probably down, but its heartbeat has not timed out yet.
     pub suspected: bool,
@@ -86,7 +86,7 @@ pub struct Router {
     /// Held while pulling, so that concurrent refreshes share one pull.
     pulling: tokio::sync::Mutex<()>,
     planned: Mutex<Option<CachedPlan>>,
-    attended: Mutex<Instant>,
+    map_checked_at: Mutex<Instant>,
 }
 
 /// A cached plan with the map and the view that it was made from.
@@ -107,8 +107,8 @@ impl Router {
     ) -> Arc<Self> {
         let map = watch::Sender::new(Arc::new(ShardMap::new(cluster, shards)));
         let (pulling, planned) = Default::default();
-        let attended = Mutex::new(Instant::now());
-        Arc::new(Self { me, map, membership, peers, pulling, planned, attended })
+        let map_checked_at = Mutex::new(Instant::now());
+        Arc::new(Self { me, map, membership, peers, pulling, planned, map_checked_at })
     }
 
     pub fn me(&self) -> &NodeName {
@@ -131,13 +131,13 @@ impl Router {
 
     /// Records that the supervisor has just looked for a newer map.
     pub(crate) fn note_map_checked(&self) {
-        *self.attended.lock() = Instant::now();
+        *self.map_checked_at.lock() = Instant::now();
     }
 
     /// Returns the time since the supervisor last looked for a newer map: fractions of a second, unless the process was
     /// paused, is overloaded or runs no supervisor. The map may be out of date then.
     pub fn time_since_map_check(&self) -> Duration {
-        self.attended.lock().elapsed()
+        self.map_checked_at.lock().elapsed()
     }
 
     /// Replaces the map if `map` is newer and belongs to the same cluster. Returns whether it did.

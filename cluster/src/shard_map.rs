@@ -241,9 +241,8 @@ impl ShardMap {
                 return Some(format!("shard {number} has a holder twice: {holders:?}"));
             }
             let named = holders.into_iter().chain(&shard.pin).chain(&shard.moving_to);
-            if let Some(stranger) = named.into_iter().find(|name| !self.members.contains_key(name))
-            {
-                return Some(format!("shard {number} names {stranger}, which is no member"));
+            if let Some(unknown) = named.into_iter().find(|name| !self.members.contains_key(name)) {
+                return Some(format!("shard {number} names {unknown}, which is no member"));
             }
             if shard.moving_to.is_some() && shard.moving_to == shard.owner {
                 return Some(format!("shard {number} is being moved to its owner"));

@@ -52,9 +52,9 @@ pub(super) struct AtomicCounters {
 
 impl AtomicCounters {
     pub fn refused(&self, reason: Rejection, from: SocketAddr) {
-        let (count, seldom) = &self.refused[reason as usize];
+        let (count, throttle) = &self.refused[reason as usize];
         let count = add(count, 1);
-        if seldom.now() {
+        if throttle.now() {
             tracing::warn!(%from, count, "gossip packets are refused: {reason}");
         }
         if reason == Rejection::Clock {

@@ -255,11 +255,11 @@ mod tests {
 
     #[test]
     fn small_changes_of_free_space_are_not_gossiped() {
-        let told = |free| read(&Facts { disk_free: free, ..facts() }.entries()).disk_free;
+        let reported = |free| read(&Facts { disk_free: free, ..facts() }.entries()).disk_free;
         let values: std::collections::BTreeSet<u64> =
-            (0..1_000).map(|n| told((1 << 39) + n * 4_096)).collect();
+            (0..1_000).map(|n| reported((1 << 39) + n * 4_096)).collect();
         assert_eq!(values.len(), 1);
-        assert!(told(1 << 39).abs_diff(told(1 << 38)) == 1 << 38);
+        assert!(reported(1 << 39).abs_diff(reported(1 << 38)) == 1 << 38);
     }
 
     #[test]

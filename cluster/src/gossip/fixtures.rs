@@ -56,11 +56,11 @@ fn gossiped_facts_match_the_fixture() {
         read_only_bytes: [(ShardId(2), 1 << 20)].into(),
         ..first()
     };
-    let told: BTreeMap<String, String> = facts.entries().into_iter().collect();
+    let written: BTreeMap<String, String> = facts.entries().into_iter().collect();
     let mut known = fixture("gossip-facts");
     known.extend(fixture("gossip-group-and-restores"));
     known.extend(fixture("gossip-read-only"));
     known.extend(fixture("gossip-voters"));
-    assert_eq!(told, known);
+    assert_eq!(written, known);
     assert_eq!(read(&known), facts);
 }

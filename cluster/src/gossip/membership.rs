@@ -286,7 +286,7 @@ struct PeerWatcher {
     observer: Observer,
     chitchat: Arc<Mutex<Chitchat>>,
     interval: Duration,
-    news: Arc<Notify>,
+    changed: Arc<Notify>,
     _listener: chitchat::ListenerHandle,
     peers: watch::Sender<Peers>,
     superseded: watch::Sender<bool>,
@@ -298,18 +298,18 @@ impl PeerWatcher {
         chitchat: Arc<Mutex<Chitchat>>,
         interval: Duration,
     ) -> (Self, watch::Receiver<Peers>, watch::Receiver<bool>) {
-        let news = Arc::new(Notify::new());
-        let (sights, listener) = {
+        let changed = Arc::new(Notify::new());
+        let (samples, listener) = {
             let chitchat = chitchat.lock().await;
-            let notify = Arc::clone(&news);
+            let notify = Arc::clone(&changed);
             let listener = chitchat.subscribe_event("", move |_| notify.notify_one());
             (read_state(&chitchat, &observer), listener)
         };
-        let first = Arc::new(observer.observe(Instant::now(), sights));
+        let first = Arc::new(observer.observe(Instant::now(), samples));
         let (peers, peers_watch) = watch::channel(first);
         let (superseded, superseded_watch) = watch::channel(false);
         let watcher =
-            Self { observer, chitchat, interval, news, _listener: listener, peers, superseded };
+            Self { observer, chitchat, interval, changed, _listener: listener, peers, superseded };
         (watcher, peers_watch, superseded_watch)
     }
 
@@ -318,12 +318,13 @@ impl PeerWatcher {
         loop {
             tokio::time::sleep(self.interval / MAX_READS_PER_INTERVAL).await;
             // Wait for a change or for the next regular read.
-            let _ = tokio::time::timeout(self.interval / READS_PER_INTERVAL, self.news.notified())
-                .await;
-            let sights = read_state(&*self.chitchat.lock().await, &self.observer);
-            let peers = self.observer.observe(Instant::now(), sights);
-            let is_news = !differ_in_age_only(&self.peers.borrow(), &peers);
-            if is_news || published.elapsed() >= self.interval {
+            let _ =
+                tokio::time::timeout(self.interval / READS_PER_INTERVAL, self.changed.notified())
+                    .await;
+            let samples = read_state(&*self.chitchat.lock().await, &self.observer);
+            let peers = self.observer.observe(Instant::now(), samples);
+            let has_changed = !differ_in_age_only(&self.peers.borrow(), &peers);
+            if has_changed || published.elapsed() >= self.interval {
                 published = Instant::now();
                 log_changes(&self.peers.borrow(), &peers);
                 self.peers.send_replace(Arc::new(peers));
@@ -369,18 +370,18 @@ fn differ_in_age_only(before: &BTreeMap<NodeName, Peer>, now: &BTreeMap<NodeName
 fn read_state(chitchat: &Chitchat, observer: &Observer) -> Vec<NodeSample> {
     let live: HashSet<&ChitchatId> = chitchat.live_nodes().collect();
     let states = chitchat.node_states().iter();
-    let sights = states.map(|(id, state)| {
+    let samples = states.map(|(id, state)| {
         let known = observer.version(id);
         let values = state.key_values_including_deleted();
-        let news = values.filter(|(_, value)| value.version > known && !value.is_deleted());
+        let updates = values.filter(|(_, value)| value.version > known && !value.is_deleted());
         NodeSample {
             id: id.clone(),
             heartbeat: state.heartbeat().into(),
             version: state.max_version(),
-            news: news.map(|(key, value)| (key.to_owned(), value.value.clone())).collect(),
+            updates: updates.map(|(key, value)| (key.to_owned(), value.value.clone())).collect(),
             suspected: !live.contains(id),
-            patience: chitchat.failure_detection_timeout(id),
+            detection_timeout: chitchat.failure_detection_timeout(id),
         }
     });
-    sights.collect()
+    samples.collect()
 }

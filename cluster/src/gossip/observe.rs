@@ -65,11 +65,11 @@ pub struct NodeSample {
     /// The highest version among the node's values.
     pub version: u64,
     /// The values that are newer than [`Observer::version`].
-    pub news: Vec<(String, String)>,
+    pub updates: Vec<(String, String)>,
     /// Whether chitchat's failure detector treats the node as dead.
     pub suspected: bool,
     /// Time without a heartbeat after which it will.
-    pub patience: Option<Duration>,
+    pub detection_timeout: Option<Duration>,
 }
 
 /// Tracks the heartbeats and facts of all nodes.
@@ -96,7 +96,7 @@ struct TrackedNode {
     has_grown: bool,
     version: u64,
     /// The facts as received.
-    told: Facts,
+    reported: Facts,
     /// The facts after correction of impossible values.
     facts: Arc<Facts>,
     left: bool,
@@ -118,7 +118,7 @@ impl Observer {
             heartbeat_timeout,
             phi_threshold,
             counting,
-            clock: RunningClock { last: None, heard: Duration::ZERO, longest },
+            clock: RunningClock { last: None, elapsed: Duration::ZERO, longest },
             unsuspected: (4 * interval).min(heartbeat_timeout / 2),
             look: 0,
             known: HashMap::new(),
@@ -137,19 +137,19 @@ impl Observer {
     }
 
     /// Merges chitchat's current state, and returns all nodes.
-    pub fn observe(&mut self, now: Instant, sights: Vec<NodeSample>) -> BTreeMap<NodeName, Peer> {
+    pub fn observe(&mut self, now: Instant, samples: Vec<NodeSample>) -> BTreeMap<NodeName, Peer> {
         let now = self.clock.advance(now);
         self.look += 1;
         let mut known = std::mem::take(&mut self.known);
         let mut peers: BTreeMap<NodeName, (Rank, Peer)> = BTreeMap::new();
-        for sight in &sights {
-            if !known.contains_key(&sight.id) {
-                known.insert(sight.id.clone(), TrackedNode::new(sight, now, &self.counting));
+        for sample in &samples {
+            if !known.contains_key(&sample.id) {
+                known.insert(sample.id.clone(), TrackedNode::new(sample, now, &self.counting));
             }
-            let Some(known) = known.get_mut(&sight.id) else { continue };
+            let Some(known) = known.get_mut(&sample.id) else { continue };
             known.seen = self.look;
-            known.take(sight, now, &self.counting);
-            let Some(peer) = self.peer(sight, known, now) else { continue };
+            known.take(sample, now, &self.counting);
+            let Some(peer) = self.peer(sample, known, now) else { continue };
             let rank = Rank::of(&peer);
             if peers.get(&peer.name).is_none_or(|(other, _)| rank > *other) {
                 peers.insert(peer.name.clone(), (rank, peer));
@@ -160,8 +160,8 @@ impl Observer {
         peers.into_iter().map(|(name, (_, peer))| (name, peer)).collect()
     }
 
-    fn peer(&mut self, sight: &NodeSample, known: &TrackedNode, now: Duration) -> Option<Peer> {
-        let is_me = sight.id == self.me;
+    fn peer(&mut self, sample: &NodeSample, known: &TrackedNode, now: Duration) -> Option<Peer> {
+        let is_me = sample.id == self.me;
         let heartbeat_age = if is_me { Duration::ZERO } else { now - known.grew_at };
         let liveness = match () {
             () if is_me => Liveness::Alive,
@@ -170,24 +170,24 @@ impl Observer {
             () if known.has_grown => Liveness::Alive,
             () => Liveness::HeardOf,
         };
-        let later = (sight.id.generation_id, sight.id.gossip_advertise_addr)
+        let later = (sample.id.generation_id, sample.id.gossip_advertise_addr)
             > (self.me.generation_id, self.me.gossip_advertise_addr);
-        if liveness == Liveness::Alive && sight.id.node_id == self.me.node_id && later {
-            self.superseded.get_or_insert_with(|| sight.id.clone());
+        if liveness == Liveness::Alive && sample.id.node_id == self.me.node_id && later {
+            self.superseded.get_or_insert_with(|| sample.id.clone());
         }
         let name = known.name.clone()?;
         if !known.facts.complete() {
             return None;
         }
-        let phi = sight.patience.filter(|patience| !is_me && !patience.is_zero()).map(|patience| {
-            heartbeat_age.as_secs_f64() / patience.as_secs_f64() * self.phi_threshold
-        });
-        let improbable = sight.suspected || phi.is_some_and(|phi| phi > self.phi_threshold);
+        let phi = sample.detection_timeout.filter(|timeout| !is_me && !timeout.is_zero()).map(
+            |timeout| heartbeat_age.as_secs_f64() / timeout.as_secs_f64() * self.phi_threshold,
+        );
+        let improbable = sample.suspected || phi.is_some_and(|phi| phi > self.phi_threshold);
         let late = heartbeat_age > self.unsuspected && improbable;
         Some(Peer {
             name,
-            generation: sight.id.generation_id,
-            gossip: sight.id.gossip_advertise_addr,
+            generation: sample.id.generation_id,
+            gossip: sample.id.gossip_advertise_addr,
             facts: Arc::clone(&known.facts),
             heartbeat_age,
             liveness,
@@ -198,41 +198,41 @@ impl Observer {
 }
 
 impl TrackedNode {
-    fn new(sight: &NodeSample, now: Duration, counting: &AtomicCounters) -> Self {
-        let name = sight.id.node_id.parse();
-        let name = name.inspect_err(|error| counting.hostile_value(&sight.id.node_id, error)).ok();
+    fn new(sample: &NodeSample, now: Duration, counting: &AtomicCounters) -> Self {
+        let name = sample.id.node_id.parse();
+        let name = name.inspect_err(|error| counting.hostile_value(&sample.id.node_id, error)).ok();
         Self {
             name,
-            heartbeat: sight.heartbeat,
+            heartbeat: sample.heartbeat,
             grew_at: now,
             has_grown: false,
             version: 0,
-            told: Facts::default(),
+            reported: Facts::default(),
             facts: Arc::default(),
             left: false,
             seen: 0,
         }
     }
 
-    fn take(&mut self, sight: &NodeSample, now: Duration, counting: &AtomicCounters) {
-        if sight.heartbeat > self.heartbeat {
+    fn take(&mut self, sample: &NodeSample, now: Duration, counting: &AtomicCounters) {
+        if sample.heartbeat > self.heartbeat {
             // The first value is only the starting point; the node may have died long ago.
             self.has_grown |= self.heartbeat > 0;
-            self.heartbeat = sight.heartbeat;
+            self.heartbeat = sample.heartbeat;
             self.grew_at = now;
         }
-        if sight.news.is_empty() {
+        if sample.updates.is_empty() {
             return;
         }
-        for (key, value) in &sight.news {
+        for (key, value) in &sample.updates {
             self.left |= key == keys::LEFT && value == "1";
-            if let Err(error) = self.told.take(key, value) {
-                counting.hostile_value(&sight.id.node_id, &error);
+            if let Err(error) = self.reported.take(key, value) {
+                counting.hostile_value(&sample.id.node_id, &error);
             }
         }
-        let disk_free = self.told.disk_free.min(self.told.disk_total);
-        self.facts = Arc::new(Facts { disk_free, ..self.told.clone() });
-        self.version = sight.version;
+        let disk_free = self.reported.disk_free.min(self.reported.disk_total);
+        self.facts = Arc::new(Facts { disk_free, ..self.reported.clone() });
+        self.version = sample.version;
     }
 }
 
@@ -254,7 +254,7 @@ impl Rank {
 /// A clock that stops while this process does not run.
 struct RunningClock {
     last: Option<Instant>,
-    heard: Duration,
+    elapsed: Duration,
     /// Maximum time that one call of `advance` adds.
     longest: Duration,
 }
@@ -263,8 +263,8 @@ impl RunningClock {
     fn advance(&mut self, now: Instant) -> Duration {
         let step = self.last.map_or(Duration::ZERO, |last| now.saturating_duration_since(last));
         self.last = Some(now);
-        self.heard += step.min(self.longest);
-        self.heard
+        self.elapsed += step.min(self.longest);
+        self.elapsed
     }
 }
 
@@ -281,14 +281,14 @@ mod tests {
     }
 
     fn sample(name: &str, generation: u64, heartbeat: u64) -> NodeSample {
-        let news = [(keys::HTTP, "x:1"), (keys::GRPC, "x:2")];
+        let updates = [(keys::HTTP, "x:1"), (keys::GRPC, "x:2")];
         NodeSample {
             id: id(name, generation),
             heartbeat,
             version: 2,
-            news: news.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
+            updates: updates.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
             suspected: false,
-            patience: Some(Duration::from_secs(4)),
+            detection_timeout: Some(Duration::from_secs(4)),
         }
     }
 
@@ -307,14 +307,14 @@ mod tests {
         }
 
         /// Observes these states one interval later.
-        fn tick(&mut self, sights: &[NodeSample]) -> BTreeMap<NodeName, Peer> {
+        fn tick(&mut self, samples: &[NodeSample]) -> BTreeMap<NodeName, Peer> {
             self.now += INTERVAL;
-            self.observer.observe(self.now, sights.to_vec())
+            self.observer.observe(self.now, samples.to_vec())
         }
 
         /// Observes the same states for some seconds, and returns the last result.
-        fn seconds(&mut self, seconds: u32, sights: &[NodeSample]) -> BTreeMap<NodeName, Peer> {
-            (0..seconds * 2).map(|_| self.tick(sights)).last().unwrap()
+        fn seconds(&mut self, seconds: u32, samples: &[NodeSample]) -> BTreeMap<NodeName, Peer> {
+            (0..seconds * 2).map(|_| self.tick(samples)).last().unwrap()
         }
     }
 
@@ -340,7 +340,7 @@ mod tests {
         assert_eq!(of(world.tick(&[sample("a", 1, 7)])), (Liveness::Alive, 0, false));
         assert_eq!(of(world.seconds(10, &[sample("a", 1, 7)])).0, Liveness::Alive);
         assert_eq!(of(world.tick(&[sample("a", 1, 7)])), (Liveness::Dead, 10_500, true));
-        // A heartbeat that decreases is no sign of life.
+        // A heartbeat that decreases does not count.
         assert_eq!(of(world.tick(&[sample("a", 1, 3)])).0, Liveness::Dead);
         assert_eq!(of(world.tick(&[sample("a", 1, 8)])).0, Liveness::Alive);
     }
@@ -412,11 +412,11 @@ mod tests {
         world.tick(&[sample("a", 1, 1)]);
         world.tick(&[sample("a", 1, 2)]);
         let mut last = sample("a", 1, 3);
-        last.news = vec![(keys::LEFT.to_owned(), "1".to_owned())];
+        last.updates = vec![(keys::LEFT.to_owned(), "1".to_owned())];
         last.version = 3;
         assert_eq!(peer(&world.tick(&[last]), "a").liveness, Liveness::Left);
         // Heartbeats may arrive after the announcement.
-        let later = NodeSample { news: Vec::new(), ..sample("a", 1, 9) };
+        let later = NodeSample { updates: Vec::new(), ..sample("a", 1, 9) };
         let a = peer(&world.tick(&[later]), "a");
         assert!(a.liveness == Liveness::Left && a.gone() && !a.alive() && a.suspected);
     }
@@ -425,17 +425,17 @@ mod tests {
     fn invalid_values_are_counted_and_ignored() {
         let mut world = Harness::new("me", 1);
         let mut hostile = sample("a", 1, 2);
-        hostile.news.push((keys::DISK_TOTAL.to_owned(), "100".to_owned()));
-        hostile.news.push((keys::DISK_FREE.to_owned(), "101".to_owned()));
-        hostile.news.push((keys::CAPACITY.to_owned(), "-1".to_owned()));
-        hostile.news.push((keys::HTTP.to_owned(), "\u{1b}[2J".to_owned()));
+        hostile.updates.push((keys::DISK_TOTAL.to_owned(), "100".to_owned()));
+        hostile.updates.push((keys::DISK_FREE.to_owned(), "101".to_owned()));
+        hostile.updates.push((keys::CAPACITY.to_owned(), "-1".to_owned()));
+        hostile.updates.push((keys::HTTP.to_owned(), "\u{1b}[2J".to_owned()));
         let peers = world.tick(&[hostile, sample("../a", 1, 2)]);
         assert_eq!(peers.len(), 1);
         let facts = &peer(&peers, "a").facts;
         assert_eq!((facts.http.as_str(), facts.capacity, facts.disk_free), ("x:1", 0, 100));
         assert_eq!(world.counting.read().hostile_values, 3);
         // A node is not shown before its addresses are known.
-        let unknown = NodeSample { news: Vec::new(), version: 0, ..sample("b", 1, 1) };
+        let unknown = NodeSample { updates: Vec::new(), version: 0, ..sample("b", 1, 1) };
         assert!(world.tick(&[unknown]).is_empty());
     }
 }

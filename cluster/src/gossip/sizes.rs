@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_come_back_within_a_few_percent() {
+    fn sizes_round_trip_within_a_few_percent() {
         let numbers = [0, 1, 2, 3, 1_000, 1 << 20, 123_456_789_012, 1 << 60];
         let shards = [0, 1, 255, 256, 4_095, 65_535, 300, 301];
         let sizes: BTreeMap<_, _> = shards.into_iter().map(ShardId).zip(numbers).collect();

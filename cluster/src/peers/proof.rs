@@ -152,12 +152,12 @@ impl Sessions {
 struct ReplayWindow {
     highest: u64,
     /// A ring: bit `counter % WINDOW` for each of the last [`WINDOW`] counters.
-    come: Box<[u64; WINDOW_WORDS]>,
+    seen: Box<[u64; WINDOW_WORDS]>,
 }
 
 impl Default for ReplayWindow {
     fn default() -> Self {
-        Self { highest: 0, come: Box::new([0; WINDOW_WORDS]) }
+        Self { highest: 0, seen: Box::new([0; WINDOW_WORDS]) }
     }
 }
 
@@ -167,7 +167,7 @@ impl ReplayWindow {
         if counter > self.highest {
             let skipped = (self.highest + 1)..counter;
             match counter - self.highest >= WINDOW {
-                true => *self.come = [0; WINDOW_WORDS],
+                true => *self.seen = [0; WINDOW_WORDS],
                 false => skipped.for_each(|skipped| self.set(skipped, false)),
             }
             self.highest = counter;
@@ -188,14 +188,14 @@ impl ReplayWindow {
 
     fn get(&self, counter: u64) -> bool {
         let (word, bit) = Self::place(counter);
-        self.come[word] & bit != 0
+        self.seen[word] & bit != 0
     }
 
-    fn set(&mut self, counter: u64, has_come: bool) {
+    fn set(&mut self, counter: u64, is_seen: bool) {
         let (word, bit) = Self::place(counter);
-        match has_come {
-            true => self.come[word] |= bit,
-            false => self.come[word] &= !bit,
+        match is_seen {
+            true => self.seen[word] |= bit,
+            false => self.seen[word] &= !bit,
         }
     }
 }

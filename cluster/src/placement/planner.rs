@@ -117,7 +117,6 @@ impl<'a> Planner<'a> {
         self.nodes[node].state
     }
 
-    /// Returns whether a node may keep its shards.
     pub(super) fn may_keep_shards(&self, node: usize) -> bool {
         match self.state(node) {
             NodeState::Active | NodeState::Full => true,

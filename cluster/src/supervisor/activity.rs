@@ -53,9 +53,9 @@ struct ActivityLog {
 impl Activity {
     pub fn begin(&self, shard: ShardId, step: Step) {
         let mut inner = self.inner.lock();
-        let before = inner.doing.get(&shard).filter(|doing| doing.step == step);
-        let failures = before.map_or(0, |doing| doing.failures);
-        let since = before.map_or_else(SystemTime::now, |doing| doing.since);
+        let before = inner.doing.get(&shard).filter(|active| active.step == step);
+        let failures = before.map_or(0, |active| active.failures);
+        let since = before.map_or_else(SystemTime::now, |active| active.since);
         inner.doing.insert(shard, ActiveStep { step, since, failures });
     }
 
@@ -65,9 +65,9 @@ impl Activity {
 
     pub fn fail(&self, shard: ShardId, error: &str) {
         let mut inner = self.inner.lock();
-        let Some(doing) = inner.doing.get_mut(&shard) else { return };
-        doing.failures = doing.failures.saturating_add(1);
-        let what = format!("shard {shard}, {:?}: {error}", doing.step);
+        let Some(active) = inner.doing.get_mut(&shard) else { return };
+        active.failures = active.failures.saturating_add(1);
+        let what = format!("shard {shard}, {:?}: {error}", active.step);
         inner.note(&what);
     }
 

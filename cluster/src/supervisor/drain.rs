@@ -134,9 +134,9 @@ impl Supervisor {
             })
         };
         // The group stops sending its log to a node that lost its vote, so only gossip shows the newest voters.
-        let told =
+        let reported =
             peers.values().filter(|peer| peer.alive()).filter_map(|peer| peer.electorate.as_ref());
-        let newest = told
+        let newest = reported
             .chain([&raft.electorate])
             .max_by_key(|electorate| (electorate.since, electorate.is_settled));
         newest.is_none_or(|electorate| {
@@ -166,7 +166,7 @@ impl Supervisor {
 
     fn owned(&self, map: &ShardMap) -> Vec<ShardId> {
         let shards = (0u32..).map(ShardId).zip(map.shards());
-        let mine = shards.filter(|(_, shard)| shard.owner.as_ref() == Some(self.router().me()));
-        mine.map(|(number, _)| number).collect()
+        let owned = shards.filter(|(_, shard)| shard.owner.as_ref() == Some(self.router().me()));
+        owned.map(|(number, _)| number).collect()
     }
 }

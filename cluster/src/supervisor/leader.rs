@@ -18,8 +18,8 @@ use super::rules::Rules;
 use super::{ConsensusApi, MembershipApi, ProposeFailure};
 use crate::shard_map::Command;
 
-/// Time after which the remaining commands are decided anew. On slow disks, many moves would otherwise delay more
-/// urgent commands.
+/// Time after which the remaining commands are decided again. On slow disks, many moves would
+/// otherwise delay more urgent commands.
 const ROUND: Duration = Duration::from_secs(1);
 
 pub(super) struct Leader {
@@ -82,7 +82,7 @@ impl Leader {
     }
 
     async fn carry_out(&self, actions: Vec<Action>, change: &mut Option<JoinHandle<()>>) {
-        let begun = Instant::now();
+        let started = Instant::now();
         // Changes of the group go first, since they run in a task and must not wait for many moves.
         let (commands, changes): (Vec<Action>, Vec<Action>) =
             actions.into_iter().partition(|action| matches!(action, Action::Propose(_)));
@@ -104,7 +104,7 @@ impl Leader {
                     for refusal in outcome.iter().filter_map(|result| result.as_ref().err()) {
                         tracing::info!(%refusal, "proposal rejected: outdated");
                     }
-                    if begun.elapsed() >= ROUND {
+                    if started.elapsed() >= ROUND {
                         return;
                     }
                 }

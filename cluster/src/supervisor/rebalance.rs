@@ -76,14 +76,14 @@ impl Supervisor {
         Ok(rebalanced)
     }
 
-    fn with_situation<T>(&self, think: impl FnOnce(&Situation) -> T) -> T {
+    fn with_situation<T>(&self, inspect: impl FnOnce(&Situation) -> T) -> T {
         let mut memory = self.memory().lock();
         let (map, peers) = (self.router().map(), self.membership().peers());
         // The user may have seen these sizes in the list of shards before the leader's loop has read them.
         memory.learn_sizes(&map, &peers);
         let (peers, raft): (&PeersView, _) = (&peers, RaftView::default());
         let (rules, now) = (self.rules(), memory.looked_at());
-        think(&Situation { map: &map, peers, raft: &raft, memory: &memory, rules, now })
+        inspect(&Situation { map: &map, peers, raft: &raft, memory: &memory, rules, now })
     }
 }
 

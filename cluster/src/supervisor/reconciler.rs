@@ -234,7 +234,6 @@ impl Reconciler {
     }
 }
 
-/// Proposes the progress of a move.
 async fn propose_progress(proposals: &Proposals, command: Command) -> Result<(), StepError> {
     let outcome = proposals.propose(&command, PROPOSE_DEADLINE).await?;
     match outcome.first() {

@@ -130,20 +130,20 @@ async fn three_nodes_find_each_other_through_one() {
 async fn changed_facts_reach_peers() {
     let first = start("a", 1, &[]).await;
     let second = start("b", 1, &[first.address()]).await;
-    let mut told = Facts { zone: Some("z".into()), map_version: 2, ..facts("b") };
-    told.shard_bytes = [(ShardId(3), 1 << 20), (ShardId(700), 1 << 30)].into();
-    second.update(told.clone()).await;
-    let is_told = |told: Facts| {
-        move |peers: &Peers| peers.get(&name("b")).is_some_and(|peer| *peer.facts == told)
+    let mut published = Facts { zone: Some("z".into()), map_version: 2, ..facts("b") };
+    published.shard_bytes = [(ShardId(3), 1 << 20), (ShardId(700), 1 << 30)].into();
+    second.update(published.clone()).await;
+    let has_facts = |published: Facts| {
+        move |peers: &Peers| peers.get(&name("b")).is_some_and(|peer| *peer.facts == published)
     };
-    until(&first, is_told(told.clone())).await;
-    told.shard_bytes.remove(&ShardId(700));
-    (told.zone, told.draining, told.ready) = (None, true, false);
-    second.update(told.clone()).await;
-    until(&first, is_told(told.clone())).await;
+    until(&first, has_facts(published.clone())).await;
+    published.shard_bytes.remove(&ShardId(700));
+    (published.zone, published.draining, published.ready) = (None, true, false);
+    second.update(published.clone()).await;
+    until(&first, has_facts(published.clone())).await;
     // The invalid value is not gossiped, but the others are.
-    second.update(Facts { http: "no address".into(), map_version: 3, ..told.clone() }).await;
-    until(&first, is_told(Facts { map_version: 3, ..told })).await;
+    second.update(Facts { http: "no address".into(), map_version: 3, ..published.clone() }).await;
+    until(&first, has_facts(Facts { map_version: 3, ..published })).await;
 }
 
 #[tokio::test]
@@ -331,10 +331,10 @@ async fn facts_larger_than_a_message_arrive() {
     let joining = config("b", 1, &[first.address()]);
     let second = Membership::start(joining, much.clone()).await.unwrap();
     let peers = until(&first, |peers| alive(peers) == ["a", "b"]).await;
-    let told = &peers[&name("b")].facts.shard_bytes;
-    assert_eq!(told.len(), much.shard_bytes.len(), "whoever is shown is known whole");
+    let published = &peers[&name("b")].facts.shard_bytes;
+    assert_eq!(published.len(), much.shard_bytes.len(), "whoever is shown is known whole");
     for (shard, bytes) in &much.shard_bytes {
-        assert!(told[shard].abs_diff(*bytes) as f64 <= *bytes as f64 * 0.03, "{shard}");
+        assert!(published[shard].abs_diff(*bytes) as f64 <= *bytes as f64 * 0.03, "{shard}");
     }
     assert!(second.counters().bytes_sent > 65_507);
     assert_eq!(second.counters().send_failures, 0);

@@ -161,23 +161,23 @@ fn a_recreated_map_has_a_higher_version_and_higher_epochs() {
     let begin = Command::BeginMove { shard: ShardId(1), seen: Epoch(1), to: name(0) };
     assert_eq!(map.apply(begin), [Ok(())]);
     let known = BTreeMap::from([(ShardId(1), Epoch(7)), (ShardId(2), Epoch(5))]);
-    let anew = map.clone().recreated(1, &known);
-    assert_eq!((anew.incarnation(), map.incarnation()), (1, 0));
-    assert!(anew.version() > map.version() && anew.broken_invariant().is_none());
-    assert_eq!((anew.members(), anew.cluster()), (map.members(), map.cluster()));
+    let recreated = map.clone().recreated(1, &known);
+    assert_eq!((recreated.incarnation(), map.incarnation()), (1, 0));
+    assert!(recreated.version() > map.version() && recreated.broken_invariant().is_none());
+    assert_eq!((recreated.members(), recreated.cluster()), (map.members(), map.cluster()));
     for (shard, above) in [(0, 1), (1, 7), (2, 5)] {
-        let shard = anew.shard(ShardId(shard)).unwrap();
+        let shard = recreated.shard(ShardId(shard)).unwrap();
         assert!(shard.epoch > Epoch(above) && shard.moving_to.is_none(), "{shard:?}");
     }
-    assert_eq!(anew.shard(ShardId(1)).unwrap().owner, Some(name(1)));
-    assert_eq!(ShardMap::from_bytes(&anew.to_bytes().unwrap()).unwrap(), anew);
+    assert_eq!(recreated.shard(ShardId(1)).unwrap().owner, Some(name(1)));
+    assert_eq!(ShardMap::from_bytes(&recreated.to_bytes().unwrap()).unwrap(), recreated);
     // A shard without an owner can only get one under the next epoch.
-    let mut anew = anew;
-    let epoch = anew.shard(ShardId(2)).unwrap().epoch;
-    assert!(anew.apply(assign(2, 5, 0, &[])).iter().all(Result::is_err));
-    assert_eq!(anew.apply(assign(2, epoch.0, 0, &[])), [Ok(())]);
-    assert_eq!(anew.shard(ShardId(2)).unwrap().epoch, epoch.next());
-    assert!(anew.clone().recreated(2, &BTreeMap::new()).version() > anew.version());
+    let mut recreated = recreated;
+    let epoch = recreated.shard(ShardId(2)).unwrap().epoch;
+    assert!(recreated.apply(assign(2, 5, 0, &[])).iter().all(Result::is_err));
+    assert_eq!(recreated.apply(assign(2, epoch.0, 0, &[])), [Ok(())]);
+    assert_eq!(recreated.shard(ShardId(2)).unwrap().epoch, epoch.next());
+    assert!(recreated.clone().recreated(2, &BTreeMap::new()).version() > recreated.version());
 }
 
 #[test]

@@ -21,7 +21,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// The interval here, for each node.
 const SLOW_MOTION: Duration = Duration::from_millis(10);
 /// Maximum number of intervals until all nodes have heard of each other.
-const PATIENCE: u32 = 200;
+const MAX_INTERVALS: u32 = 200;
 /// Number of intervals that are measured.
 const MEASURED: u32 = 6;
 /// Number of nodes that are configured as seeds.
@@ -101,7 +101,7 @@ fn facts(model: Model, shards: &[u64], number: u32) -> Facts {
 }
 
 async fn all_know_each_other(nodes: &[Gossiper], interval: Duration) -> Result<()> {
-    for _ in 0..PATIENCE {
+    for _ in 0..MAX_INTERVALS {
         tokio::time::sleep(interval).await;
         let knows_all = |node: &Gossiper| {
             let peers = Arc::clone(&node.membership.peers().borrow());
@@ -112,7 +112,7 @@ async fn all_know_each_other(nodes: &[Gossiper], interval: Duration) -> Result<(
         }
     }
     let known = nodes.iter().map(|node| node.membership.peers().borrow().len()).min();
-    bail!("a node knows {known:?} of {} after {PATIENCE} intervals", nodes.len())
+    bail!("a node knows {known:?} of {} after {MAX_INTERVALS} intervals", nodes.len())
 }
 
 /// Changes the nodes' facts as in one interval of production.

@@ -26,7 +26,7 @@ use crate::peers::{EmptyHost, FakeGossip, FakeNetwork, FakeTransport};
 const VOTERS: u32 = 5;
 const CLUSTER: Uuid = Uuid::from_u128(1);
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Number of times that a decision is measured. The shortest time counts.
 const DECISIONS: usize = 5;
@@ -55,7 +55,7 @@ pub async fn measure(model: Model, sizes: &[u64]) -> Result<Ownership> {
     let after = view(model, &map, sizes, &lost);
 
     let (decide, command_bytes) = decision(&map, &alive, &after)?;
-    let begun = Instant::now();
+    let started = Instant::now();
     group.seen.set(with_disks(after, &group.voters));
     let map = group.until("reassigned", |group| {
         let maps = group.voters.iter().map(|voter| voter.consensus.map());
@@ -66,7 +66,7 @@ pub async fn measure(model: Model, sizes: &[u64]) -> Result<Ownership> {
         })
     });
     let map = map.await?;
-    let reassigned = begun.elapsed();
+    let reassigned = started.elapsed();
     Ok(Ownership {
         map_bytes: map.to_bytes()?.len(),
         lost_shards,
@@ -145,12 +145,12 @@ fn decision(map: &ShardMap, before: &PeersView, after: &PeersView) -> Result<(Du
             memory.observe(map, before, &raft, tick * look, &rules);
         }
         let now = tick * 20;
-        let begun = Instant::now();
+        let started = Instant::now();
         memory.observe(map, after, &raft, now, &rules);
         let situation =
             Situation { map, peers: after, raft: &raft, memory: &memory, rules: &rules, now };
         let actions = decide(&situation);
-        let took = begun.elapsed();
+        let took = started.elapsed();
         let mut bytes = 0;
         for action in &actions {
             if let Action::Propose(command) = action {
@@ -229,11 +229,11 @@ impl Group {
 
     /// Waits for a condition, and returns the map at that time.
     async fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) -> Result<Arc<ShardMap>> {
-        let begun = Instant::now();
+        let started = Instant::now();
         while !is_so(self) {
-            if begun.elapsed() > PATIENCE {
+            if started.elapsed() > TIMEOUT {
                 let status = self.voters.first().map(|voter| voter.consensus.status());
-                bail!("not {what} after {PATIENCE:?}: {status:?}");
+                bail!("not {what} after {TIMEOUT:?}: {status:?}");
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }

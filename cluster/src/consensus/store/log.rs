@@ -152,11 +152,11 @@ impl RaftLogStorage<Types> for Store {
         I::IntoIter: OptionalSend,
     {
         let written = self.append_entries(entries.into_iter()).await;
-        let told = match &written {
+        let outcome = match &written {
             Ok(()) => Ok(()),
             Err(error) => Err(io::Error::other(error.to_string())),
         };
-        callback.log_io_completed(told);
+        callback.log_io_completed(outcome);
         Ok(written.map_err(writing)?)
     }
 

@@ -43,12 +43,12 @@ impl Store {
         held: &SnapshotData,
     ) -> Result<(), ConsensusError> {
         let io = |error: io::Error| ConsensusError::folder(folder, error);
-        let anew = folder.join(NEW_FOLDER);
-        if anew.exists() {
-            fs::remove_dir_all(&anew).map_err(io)?;
+        let new_folder = folder.join(NEW_FOLDER);
+        if new_folder.exists() {
+            fs::remove_dir_all(&new_folder).map_err(io)?;
         }
         let incarnation = identity.incarnation;
-        let store = Self::open_blocking(&anew).await?;
+        let store = Self::open_blocking(&new_folder).await?;
         let written = store.write_new(identity, meta, held).await;
         store.close().await;
         written?;
@@ -57,9 +57,9 @@ impl Store {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             linked => linked.map_err(io)?,
         }
-        fs::rename(anew.join(FILE), folder.join(FILE)).map_err(io)?;
+        fs::rename(new_folder.join(FILE), folder.join(FILE)).map_err(io)?;
         sync_folder(folder).map_err(io)?;
-        fs::remove_dir(&anew).map_err(io)
+        fs::remove_dir(&new_folder).map_err(io)
     }
 
     /// Writes a snapshot to an empty file.

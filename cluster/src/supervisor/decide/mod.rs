@@ -57,8 +57,8 @@ pub fn decide(situation: &Situation) -> Vec<Action> {
     }
     let joins = ownership::joins(situation);
     let owners = ownership::owners(situation);
-    let farewells = ownership::removals(situation);
-    let commands = joins.into_iter().chain(owners).chain(farewells).map(Action::Propose);
+    let removals = ownership::removals(situation);
+    let commands = joins.into_iter().chain(owners).chain(removals).map(Action::Propose);
     commands.chain(voters::next_change(situation)).collect()
 }
 

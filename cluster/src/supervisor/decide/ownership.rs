@@ -20,17 +20,19 @@ type Nodes = BTreeMap<NodeName, Node>;
 /// Returns commands that add new members and update changed ones. A leaving member is not added again here: it
 /// announces its return itself.
 pub(super) fn joins(situation: &Situation) -> Vec<Command> {
-    let is_news = |name: &NodeName, peer: &PeerView| match situation.map.members().get(name) {
+    let must_join = |name: &NodeName, peer: &PeerView| match situation.map.members().get(name) {
         None => peer.ready && !peer.draining,
         Some(member) => !member.leaving && !is_unchanged(member, peer),
     };
-    let news = situation.peers.iter().filter(|(name, peer)| peer.alive() && is_news(name, peer));
-    news.map(|(name, peer)| Command::Join {
-        node: name.clone(),
-        zone: peer.zone.clone(),
-        capacity: peer.capacity.max(1),
-    })
-    .collect()
+    let joining =
+        situation.peers.iter().filter(|(name, peer)| peer.alive() && must_join(name, peer));
+    joining
+        .map(|(name, peer)| Command::Join {
+            node: name.clone(),
+            zone: peer.zone.clone(),
+            capacity: peer.capacity.max(1),
+        })
+        .collect()
 }
 
 fn is_unchanged(member: &Member, peer: &PeerView) -> bool {

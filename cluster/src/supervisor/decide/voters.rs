@@ -97,13 +97,14 @@ impl<'a> VoterState<'a> {
         let raft = self.situation.raft;
         let voters: BTreeSet<RaftId> = raft.voters.keys().copied().collect();
         let mut add = if self.is_late { Vec::new() } else { self.best_learners(&voters) };
-        let there = (self.healthy() + add.len()).min(self.wanted);
+        let available = (self.healthy() + add.len()).min(self.wanted);
         // Lost voters without a successor keep their votes, as long as the others are a majority.
-        let mut kept = self.lost.len().min(self.wanted - there).min(there.saturating_sub(1));
-        if there == 0 {
+        let mut kept =
+            self.lost.len().min(self.wanted - available).min(available.saturating_sub(1));
+        if available == 0 {
             return None;
         }
-        if (there + kept).is_multiple_of(2) {
+        if (available + kept).is_multiple_of(2) {
             match kept {
                 0 => _ = add.pop(),
                 _ => kept -= 1,
@@ -147,9 +148,9 @@ impl<'a> VoterState<'a> {
             let next = named.max_by_key(|(id, voter)| {
                 let member = map.members().get(&voter.name);
                 let is_staying = member.is_some_and(|member| !member.leaving);
-                let crowd = self.voters_in_zone(**id, &voters);
-                let is_away = !self.is_alive(**id);
-                (**id != raft.id, is_away, !is_staying, crowd, voter.name.clone(), **id)
+                let zone_voters = self.voters_in_zone(**id, &voters);
+                let is_down = !self.is_alive(**id);
+                (**id != raft.id, is_down, !is_staying, zone_voters, voter.name.clone(), **id)
             });
             let Some((id, _)) = next else { break };
             voters.remove(id);
@@ -200,9 +201,9 @@ impl<'a> VoterState<'a> {
             can_vote(self.situation, name, peer, is_urgent).then_some((id, name, peer))
         });
         let returned = |name: &NodeName| has_just_returned(self.situation, name);
-        let crowd = |peer: &PeerView| zones.get(&peer.zone).copied().unwrap_or(0);
-        let best =
-            candidates.min_by_key(|(_, name, peer)| (returned(name), crowd(peer), (*name).clone()));
+        let zone_voters = |peer: &PeerView| zones.get(&peer.zone).copied().unwrap_or(0);
+        let best = candidates
+            .min_by_key(|(_, name, peer)| (returned(name), zone_voters(peer), (*name).clone()));
         best.map(|(id, name, peer)| {
             (id, RaftNode { name: name.clone(), address: peer.grpc.clone() })
         })
@@ -215,8 +216,8 @@ impl<'a> VoterState<'a> {
             let member = raft.voters.get(id).or_else(|| raft.learners.get(id))?;
             Some(self.situation.peers.get(&member.name).and_then(|peer| peer.zone.clone()))
         };
-        let Some(mine) = zone(&id) else { return 0 };
-        voters.iter().filter(|voter| zone(voter).as_ref() == Some(&mine)).count()
+        let Some(own_zone) = zone(&id) else { return 0 };
+        voters.iter().filter(|voter| zone(voter).as_ref() == Some(&own_zone)).count()
     }
 }
 

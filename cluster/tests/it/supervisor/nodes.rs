@@ -216,9 +216,9 @@ impl Nodes {
             server.serve_with_incoming_shutdown(service, incoming, stopped).await.unwrap();
         });
         let facts = tokio::sync::watch::Sender::new(facts);
-        let telling =
+        let publishing =
             publish_facts(membership.clone(), router.clone(), host.clone(), facts.subscribe());
-        let tasks = vec![tokio::spawn(telling).abort_handle()];
+        let tasks = vec![tokio::spawn(publishing).abort_handle()];
         let supervisor = Some(supervisor);
         let name = name(number);
         let node =
@@ -372,8 +372,8 @@ async fn publish_facts(
     loop {
         let map_version = maps.borrow_and_update().version();
         let shards_serving = u32::try_from(host.serving().len()).unwrap();
-        let told = facts.borrow_and_update().clone();
-        membership.update(Facts { map_version, shards_serving, ..told }).await;
+        let current = facts.borrow_and_update().clone();
+        membership.update(Facts { map_version, shards_serving, ..current }).await;
         tokio::select! {
             changed = maps.changed() => if changed.is_err() { return },
             changed = facts.changed() => if changed.is_err() { return },

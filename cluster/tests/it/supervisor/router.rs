@@ -37,7 +37,7 @@ fn a_plan_names_every_shard_once() {
     assert_eq!(router.plan_search().unavailable.len(), 6, "there is no map yet");
     assert!(router.offer(&fake.map.borrow()));
     let plan = router.plan_search();
-    let told: Vec<String> = plan
+    let assignments: Vec<String> = plan
         .by_node
         .iter()
         .map(|(target, shards)| {
@@ -46,7 +46,7 @@ fn a_plan_names_every_shard_once() {
             format!("{}{suspected}{}", target.name, shards.collect::<String>())
         })
         .collect();
-    assert_eq!(told, ["node-0 0@1", "node-1? 1@3 4@1", "node-3 3@1"]);
+    assert_eq!(assignments, ["node-0 0@1", "node-1? 1@3 4@1", "node-3 3@1"]);
     let unavailable =
         [(ShardId(2), Unavailable::Down(name(2))), (ShardId(5), Unavailable::NoOwner)];
     assert_eq!(plan.unavailable, unavailable);

@@ -81,8 +81,8 @@ async fn few_are_restored_at_once_and_the_smallest_first() {
     node.host.set_gate(false);
     node.until("two are begun", |node| node.supervisor.status().doing.len() == 2).await;
     sleep(Duration::from_secs(60)).await;
-    let doing: Vec<ShardId> = node.supervisor.status().doing.into_keys().collect();
-    assert_eq!(doing, [ShardId(1), ShardId(3)]);
+    let active: Vec<ShardId> = node.supervisor.status().doing.into_keys().collect();
+    assert_eq!(active, [ShardId(1), ShardId(3)]);
     node.host.set_gate(true);
     node.until("all are served", |node| node.host.serving().len() == 5).await;
     assert_eq!(node.host.most_at_once(), 2);
