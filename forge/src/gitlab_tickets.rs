@@ -175,8 +175,8 @@ impl Tickets for GitlabTickets<'_> {
             true => next.map(|next| format!("{OF_MERGES}{next}")),
             false => next.or_else(|| Some(OF_MERGES.to_owned())),
         };
-        let tickets = found.into_iter().filter(|told| !told.confidential);
-        Ok(TicketPage { at, tickets: tickets.map(|told| told.ticket(is_pull)).collect(), next })
+        let tickets = found.into_iter().filter(|issue| !issue.confidential);
+        Ok(TicketPage { at, tickets: tickets.map(|issue| issue.ticket(is_pull)).collect(), next })
     }
 
     async fn count(&self, repository: &ListedRepository) -> Result<Option<u64>, ForgeError> {
@@ -208,7 +208,7 @@ impl Tickets for GitlabTickets<'_> {
         let number = (key % MERGE_REQUESTS).to_string();
         let path = ["projects", &repository.id, list_path(is_pull).0, &number];
         let found: Option<ApiIssue> = self.http.get(&path, &[]).await?;
-        Ok(found.filter(|told| !told.confidential).map(|told| told.ticket(is_pull)))
+        Ok(found.filter(|issue| !issue.confidential).map(|issue| issue.ticket(is_pull)))
     }
 
     async fn comments(

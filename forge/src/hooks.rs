@@ -23,8 +23,8 @@ async fn find(
         Err(error) => return Err(error),
     };
     let is_it = |hook: &&Value| {
-        let told = hook.get("url").filter(|told| *told == url.as_str());
-        told.or_else(|| hook.pointer("/config/url")).and_then(Value::as_str) == Some(url.as_str())
+        let target = hook.get("url").filter(|target| *target == url.as_str());
+        target.or_else(|| hook.pointer("/config/url")).and_then(Value::as_str) == Some(url.as_str())
     };
     let id = all.iter().find(is_it).and_then(|hook| hook.get("id").or_else(|| hook.get("uuid")));
     Ok(Some(id.map(|id| id.as_str().map_or_else(|| id.to_string(), str::to_owned))))

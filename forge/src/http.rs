@@ -373,9 +373,9 @@ async fn message(mut response: Response) -> String {
     {
         body.extend_from_slice(&chunk);
     }
-    let told: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let json: Value = serde_json::from_slice(&body).unwrap_or_default();
     let places = ["/message", "/error/message", "/error_description"];
-    let message = places.into_iter().find_map(|place| told.pointer(place)?.as_str());
+    let message = places.into_iter().find_map(|place| json.pointer(place)?.as_str());
     let message = message.unwrap_or_default().chars().filter(|char| !char.is_control());
     message.take(MAX_MESSAGE).collect()
 }
@@ -401,8 +401,8 @@ fn pause(status: StatusCode, headers: &HeaderMap, message: &str) -> Option<Durat
         let reset = number("x-ratelimit-reset").filter(|_| remaining.unwrap_or(0) == 0)?;
         Some(Duration::from_secs(reset).saturating_sub(now))
     };
-    let told = || number("retry-after").map(Duration::from_secs).or_else(until_reset);
-    is_limit.then(|| told().unwrap_or(PAUSE).clamp(Duration::from_secs(1), LONGEST_PAUSE))
+    let requested = || number("retry-after").map(Duration::from_secs).or_else(until_reset);
+    is_limit.then(|| requested().unwrap_or(PAUSE).clamp(Duration::from_secs(1), LONGEST_PAUSE))
 }
 
 /// Converts an error of a request that got no response.
@@ -464,8 +464,8 @@ mod tests {
                 .map(|(name, value)| (name.parse().unwrap(), HeaderValue::from_static(value)));
             all.collect::<HeaderMap>()
         };
-        let told = |status, all, message| pause(status, &headers(all), message);
-        let seconds = |status, all| told(status, all, "").map(|wait| wait.as_secs());
+        let pause_for = |status, all, message| pause(status, &headers(all), message);
+        let seconds = |status, all| pause_for(status, all, "").map(|wait| wait.as_secs());
         let (many, forbidden) = (StatusCode::TOO_MANY_REQUESTS, StatusCode::FORBIDDEN);
         assert_eq!(seconds(many, &[("retry-after", "7")]), Some(7));
         assert_eq!(seconds(many, &[]), Some(PAUSE.as_secs()));
@@ -476,7 +476,7 @@ mod tests {
         assert_eq!(seconds(StatusCode::OK, &reset), None);
         let secondary = "You have exceeded a secondary rate limit. Please wait a few minutes.";
         let left = [("x-ratelimit-remaining", "4000"), ("x-ratelimit-reset", "9999999999")];
-        assert_eq!(told(forbidden, &left, secondary), Some(PAUSE));
-        assert_eq!(told(forbidden, &[], "Must have push access"), None);
+        assert_eq!(pause_for(forbidden, &left, secondary), Some(PAUSE));
+        assert_eq!(pause_for(forbidden, &[], "Must have push access"), None);
     }
 }

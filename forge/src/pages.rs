@@ -17,7 +17,6 @@ use super::address::Kind;
 /// Largest page size of GitHub.
 const LARGEST: usize = 100;
 
-/// A page of a list.
 pub(crate) struct ListPage<T> {
     /// Time of the response by the forge's clock.
     pub(crate) at: OffsetDateTime,

@@ -176,29 +176,29 @@ fn login(user: Option<User>) -> String {
 }
 
 impl From<ApiIssue> for Ticket {
-    fn from(told: ApiIssue) -> Self {
-        let pull = told.pull_request.as_ref();
+    fn from(issue: ApiIssue) -> Self {
+        let pull = issue.pull_request.as_ref();
         let is_merged = pull.is_some_and(|pull| pull.merged || pull.merged_at.is_some());
-        let is_draft = told.draft || pull.is_some_and(|pull| pull.draft);
-        let state = match told.state.as_str() {
+        let is_draft = issue.draft || pull.is_some_and(|pull| pull.draft);
+        let state = match issue.state.as_str() {
             _ if is_merged => "merged",
             "open" if is_draft => "draft",
             state => state,
         };
         Self {
-            number: told.number,
-            key: told.number,
-            is_pull: told.pull_request.is_some(),
-            title: told.title,
-            body: told.body.unwrap_or_default(),
-            author: login(told.user),
+            number: issue.number,
+            key: issue.number,
+            is_pull: issue.pull_request.is_some(),
+            title: issue.title,
+            body: issue.body.unwrap_or_default(),
+            author: login(issue.user),
             state: state.to_owned(),
-            labels: told.labels.unwrap_or_default().into_iter().map(|label| label.name).collect(),
-            milestone: told.milestone.map(|milestone| milestone.title),
-            link: told.html_url,
-            created_at: told.created_at,
-            updated_at: told.updated_at,
-            comments: told.comments,
+            labels: issue.labels.unwrap_or_default().into_iter().map(|label| label.name).collect(),
+            milestone: issue.milestone.map(|milestone| milestone.title),
+            link: issue.html_url,
+            created_at: issue.created_at,
+            updated_at: issue.updated_at,
+            comments: issue.comments,
         }
     }
 }
@@ -278,10 +278,10 @@ impl Tickets for Issues<'_> {
             true => self.http.all(&path, &[self.size]).await?,
             false => self.http.get(&path, &[]).await?,
         };
-        let comment = |told: ApiComment| Comment {
-            author: login(told.user),
-            created_at: told.created_at,
-            body: told.body.unwrap_or_default(),
+        let comment = |note: ApiComment| Comment {
+            author: login(note.user),
+            created_at: note.created_at,
+            body: note.body.unwrap_or_default(),
         };
         Ok(found.unwrap_or_default().into_iter().map(comment).collect())
     }
