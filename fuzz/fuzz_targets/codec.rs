@@ -1,10 +1,10 @@
-//! What an index file holds comes back, and what no index wrote does no harm.
+//! Encoded data decodes to the original, and decoding arbitrary bytes does not panic.
 #![no_main]
 
 use aeterna_index::fuzzing;
 use libfuzzer_sys::fuzz_target;
 
-/// More than a unit has.
+/// Input limit in bytes, larger than a unit.
 const MOST: usize = 64 << 10;
 
 fuzz_target!(|input: (u8, &[u8], &[u8], &[u8], Vec<u32>, u16)| {

@@ -1,5 +1,5 @@
-//! What comes from the network: gossip, which is packets of strangers and values of members, and the
-//! messages of other nodes.
+//! Fuzzes network input: gossip packets, the values that members publish, and messages of other
+//! nodes.
 #![no_main]
 
 use std::time::Duration;
@@ -11,7 +11,7 @@ use libfuzzer_sys::fuzz_target;
 use uuid::Uuid;
 
 const NOW: Duration = Duration::from_secs(1_795_219_200);
-/// More than a datagram has.
+/// Input limit in bytes, larger than a datagram.
 const MOST: usize = 64 << 10;
 
 fn keys() -> ClusterKeys {
@@ -19,7 +19,7 @@ fn keys() -> ClusterKeys {
     ClusterKeys { current, other: None }
 }
 
-/// Nothing opens but what was sealed, once, and as it was.
+/// Checks that a packet opens only if it was sealed and is unchanged, and only once.
 fn packets(message: &[u8], hostile: &[u8], flips: &[(u16, u8)]) {
     let now = NOW.as_millis() as u64;
     let mut sealer = Sealer::new(&keys().current, Uuid::nil()).expect("there is randomness");
@@ -39,7 +39,7 @@ fn packets(message: &[u8], hostile: &[u8], flips: &[(u16, u8)]) {
     assert!(packets.iter().all(|packet| opener.open(packet, now).is_err()), "it came before");
 }
 
-/// A value is taken or changes nothing; what is taken is within bounds.
+/// Checks that a value is either accepted within its bounds, or changes nothing.
 fn values(entries: &[(String, String)]) {
     let mut facts = Facts::default();
     for (key, value) in entries {
@@ -56,7 +56,7 @@ fn values(entries: &[(String, String)]) {
     assert!(facts.restores.len() <= 8);
 }
 
-/// A message as a node sends it: a version, then JSON.
+/// Parses the input as a message between nodes: a version, then JSON.
 fn messages(hostile: &[u8]) {
     fuzzing::message(hostile);
     fuzzing::message(&[&[codec::VERSION], hostile].concat());

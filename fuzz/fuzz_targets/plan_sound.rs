@@ -33,7 +33,7 @@ fuzz_target!(|input: (bool, bool, &str, &[u8])| {
     let Ok(plan) = plan(&pattern) else { return };
     assert!(plan.expr.gram_count() <= MAX_GRAMS);
     let Ok(regex) = compile(&pattern) else { return };
-    // The pattern's own text matches it more often than what the fuzzer makes up.
+    // A pattern matches its own text more often than random input.
     let near = [text, source.as_bytes(), text].concat();
     for text in [text, &near] {
         let Some(found) = regex.find(text) else {

@@ -1,4 +1,5 @@
-//! Any text is a query or an error, both of which point into it; what is parsed can be planned.
+//! Any text parses to a query or an error, with positions inside the text. Every query can be
+//! planned.
 #![no_main]
 
 use std::time::{Duration, SystemTime};
@@ -36,7 +37,7 @@ fuzz_target!(|input: &str| {
     options.now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_795_219_200);
     match parse(input, &options) {
         Err(error) => {
-            // The error about the length is about what is after the limit, wherever that falls.
+            // The error for a long query starts at the limit, which may be inside a character.
             let within = error.position.end <= input.len();
             assert!(within && error.position.start <= error.position.end);
         }
