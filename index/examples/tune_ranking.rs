@@ -1,5 +1,5 @@
-//! Looks for weights that rank labelled queries better, on the halves that may be tuned on; of the others only the
-//! figures are printed. `benches/relevance/README.md` says how to run it.
+//! Searches for weights that rank labelled queries better. It tunes on the training half of each
+//! set, and only reports the figures of the other half. See `benches/relevance/README.md`.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -12,9 +12,9 @@ use serde::Deserialize;
 
 /// Ranks beyond this count as not found.
 const CUT: usize = 10;
-/// Factors that are tried of each weight.
+/// Factors to try on each weight.
 const FACTORS: [f32; 5] = [0.0, 0.5, 0.8, 1.25, 2.0];
-/// What a change must bring at least.
+/// Minimum improvement for which a change is kept.
 const GAIN: f64 = 0.002;
 const ROUNDS: usize = 3;
 const TUNE: &str = "tune";
@@ -32,7 +32,7 @@ struct Document {
     path: String,
 }
 
-/// The place of the first wanted document among the results.
+/// Returns the rank of the first relevant document.
 fn rank(set: &ShardSet, pair: &Pair, weights: Weights) -> Result<Option<usize>, Box<dyn Error>> {
     let request = SearchRequest {
         weights,

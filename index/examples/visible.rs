@@ -1,5 +1,6 @@
-//! Measures what it takes that a search has a set of repositories that may be seen: the same searches over all
-//! repositories, and over a set that names each of them. `cargo xtask bench access` reads what it prints, a JSON object.
+//! Measures the cost of permissions in a search: it runs the same searches without a set of visible
+//! repositories, and with a set that contains all of them. Prints a JSON object for `cargo xtask
+//! bench access`.
 
 use std::collections::HashMap;
 use std::error::Error;
@@ -23,7 +24,7 @@ const ROUNDS: usize = 60;
 const QUERIES: [&str; 4] =
     ["value_17 value_90", "value_123", "/value_5[0-9]{2} = 7/", "path:file2 value_9"];
 
-/// Contents that are made from their ids.
+/// Generates each content from its id.
 struct Texts;
 
 fn text(number: u64) -> Vec<u8> {
@@ -104,9 +105,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         for (query, text) in QUERIES.iter().enumerate() {
             for (way, visible) in ways.iter().enumerate() {
                 let request = SearchRequest::new(*text, visible.clone());
-                let begun = Instant::now();
+                let started = Instant::now();
                 let found = set.search(&request)?;
-                times.entry((query, way)).or_default().push(begun.elapsed());
+                times.entry((query, way)).or_default().push(started.elapsed());
                 if found.results.is_empty() {
                     return Err(format!("{text} finds nothing").into());
                 }

@@ -24,7 +24,7 @@ const BORDER: usize = 2;
 pub(super) struct Info {
     /// All matches, if they are few.
     exact: Option<StringSet>,
-    /// Strings of which every match begins with one.
+    /// Every match begins with one of these strings.
     prefix: StringSet,
     /// Strings of which every match ends with one.
     suffix: StringSet,

@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_are_told_from_exclusions() {
+    fn options_are_distinguished_from_exclusions() {
         for option in ["-l", "-rf", "-c10", "-9", "-100", "-O2", "-std=c++17", "-n=5"] {
             assert!(is_option(option), "{option}");
         }

@@ -162,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn globs_are_told_from_regular_expressions() {
+    fn globs_are_distinguished_from_regular_expressions() {
         for glob in ["*.go", "src/*.rs", "test_*.py", "src/**/x", r"^src/*\.rs$"] {
             assert!(repeats_like_glob(glob), "{glob}");
         }

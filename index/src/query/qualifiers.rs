@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told_from_code() {
+    fn typos_are_distinguished_from_code() {
         for (name, expected) in [
             ("langauge", vec!["language"]),
             ("lnag", vec!["lang"]),

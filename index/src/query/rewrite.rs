@@ -21,17 +21,17 @@ pub(super) fn settle_alerts(query: &mut Query, options: &ParseOptions<'_>) {
         }
         alert.rewrite = alert.rewrite.take().and_then(|rewrite| settled(rewrite, code, options));
     }
-    let mut said: Vec<Alert> = Vec::with_capacity(query.alerts.len());
+    let mut distinct: Vec<Alert> = Vec::with_capacity(query.alerts.len());
     for alert in query.alerts.drain(..) {
         let is_same = |known: &Alert| {
             (known.code, &known.message, &known.rewrite)
                 == (alert.code, &alert.message, &alert.rewrite)
         };
-        if !said.iter().any(is_same) {
-            said.push(alert);
+        if !distinct.iter().any(is_same) {
+            distinct.push(alert);
         }
     }
-    query.alerts = said;
+    query.alerts = distinct;
 }
 
 /// Follows the rewrite of an error to a valid query.

@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_tell_binary_content() {
+    fn binary_content_is_detected_by_name() {
         assert!(EXTENSIONS.is_sorted());
         for path in ["a/b.PNG", "x.tar", "lib/libz.so", "a.zip"] {
             assert!(has_binary_name(path.as_bytes()), "{path}");

@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn contents_come_back_whatever_their_size() {
+    fn contents_of_any_size_round_trip() {
         let lines: Vec<u8> = (0..40_000).flat_map(|n| format!("line {n}\n").into_bytes()).collect();
         let one_line = "é".repeat(100_000).into_bytes();
         let noise: Vec<u8> = (0..50_000u32)

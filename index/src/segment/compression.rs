@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn units_come_back_and_are_smaller_with_a_dictionary() {
+    fn units_round_trip_and_are_smaller_with_a_dictionary() {
         let dictionary = dictionary();
         assert!(!dictionary.is_empty() && dictionary.len() <= DICTIONARY_BYTES);
         let mut sizes = Vec::new();
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_told() {
+    fn damage_is_reported() {
         let dictionary = dictionary();
         let text = &texts()[7];
         let mut compressor = Compressor::new(&dictionary).unwrap();

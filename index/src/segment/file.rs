@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn sections_come_back() {
+    fn sections_round_trip() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a");
         write(&path);

@@ -248,7 +248,7 @@ mod tests {
         }
 
         #[test]
-        fn varints_come_back(number: u32) {
+        fn varints_round_trip(number: u32) {
             let mut bytes = Vec::new();
             write_varint(&mut bytes, number);
             prop_assert_eq!(read_varint(&mut bytes.as_slice()), number);

@@ -366,7 +366,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(64))]
         #[test]
-        fn lists_come_back(
+        fn lists_round_trip(
             lists in prop::collection::btree_map(0u32..1 << 21, prop::collection::btree_set(0u32..3000, 1..900), 1..12)
         ) {
             let folder = tempfile::tempdir().unwrap();

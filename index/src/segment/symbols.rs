@@ -499,7 +499,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn symbols_come_back_whichever_way_their_containers_are() {
+    fn symbols_round_trip_with_any_containers() {
         let symbol = |start, container| StoredSymbol {
             start,
             length: 3,

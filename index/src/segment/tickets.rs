@@ -20,7 +20,7 @@ const PERIODS: u32 = 64;
 /// as reading the remaining texts.
 pub(crate) struct Tickets {
     /// Documents by attribute, as written in paths, with case folded.
-    having: HashMap<Box<str>, Vec<u32>>,
+    by_attribute: HashMap<Box<str>, Vec<u32>>,
     /// Creation times with their documents, earliest first; `updated` is alike.
     created: Vec<(u32, u32)>,
     updated: Vec<(u32, u32)>,
@@ -32,7 +32,7 @@ pub(crate) struct Tickets {
 
 impl Tickets {
     pub(super) fn new(view: &View) -> Self {
-        let mut having: HashMap<Box<str>, Vec<u32>> = HashMap::new();
+        let mut by_attribute: HashMap<Box<str>, Vec<u32>> = HashMap::new();
         let (mut created, mut updated, mut accounts) = (Vec::new(), Vec::new(), Vec::new());
         for document in 0..view.documents.len() {
             for attribute in attributes(view.path(document)) {
@@ -45,9 +45,9 @@ impl Tickets {
                         let id = Uuid::parse_str(id).ok().map(RepositoryId);
                         accounts.extend(id.map(|id| (document, id)));
                     }
-                    _ => match having.get_mut(attribute) {
+                    _ => match by_attribute.get_mut(attribute) {
                         Some(documents) => documents.push(document),
-                        None => having.entry(attribute.into()).or_default().push(document),
+                        None => by_attribute.entry(attribute.into()).or_default().push(document),
                     },
                 }
             }
@@ -60,20 +60,20 @@ impl Tickets {
             let documents = || Bits::none(view.documents.len());
             periods.entry(period).or_insert_with(documents).insert(*document);
         }
-        let mut folded: HashMap<Box<str>, Vec<u32>> = HashMap::with_capacity(having.len());
-        for (attribute, documents) in having {
+        let mut folded: HashMap<Box<str>, Vec<u32>> = HashMap::with_capacity(by_attribute.len());
+        for (attribute, documents) in by_attribute {
             folded.entry(fold(&attribute).into()).or_default().extend(documents);
         }
         folded.values_mut().for_each(Vec::shrink_to_fit);
         let periods = periods.into_iter().collect();
-        Self { having: folded, created, updated, periods, accounts }
+        Self { by_attribute: folded, created, updated, periods, accounts }
     }
 
     pub(crate) fn passing(&self, test: &Test, documents: u32) -> Bits {
         let mut set = Bits::none(documents);
         match test {
             Test::Has(attribute) => {
-                let found = self.having.get(attribute.as_str()).into_iter().flatten();
+                let found = self.by_attribute.get(attribute.as_str()).into_iter().flatten();
                 found.for_each(|document| set.insert(*document));
             }
             Test::Between(attribute, from, to) => {

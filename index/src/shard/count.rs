@@ -12,7 +12,7 @@ use crate::IndexError;
 
 const COUNT_FILE: &str = "shards";
 
-enum Said {
+enum CountFile {
     Nothing,
     Count(u32),
     /// With the damaged text.
@@ -22,9 +22,9 @@ enum Said {
 /// Returns the number of shards of a folder. A new folder gets `wanted`.
 pub(super) fn of_folder(folder: &Path, wanted: u32) -> Result<u32, IndexError> {
     match read(folder)? {
-        Said::Count(count) => Ok(count),
-        Said::Nothing => write(folder, wanted).map(|()| wanted),
-        Said::Damaged(text) => recount(folder, &text),
+        CountFile::Count(count) => Ok(count),
+        CountFile::Nothing => write(folder, wanted).map(|()| wanted),
+        CountFile::Damaged(text) => recount(folder, &text),
     }
 }
 
@@ -32,27 +32,27 @@ pub(super) fn of_folder(folder: &Path, wanted: u32) -> Result<u32, IndexError> {
 /// written.
 pub(super) fn must_be(folder: &Path, count: u32) -> Result<(), IndexError> {
     match read(folder)? {
-        Said::Count(found) if found == count => Ok(()),
-        Said::Count(found) => {
+        CountFile::Count(found) if found == count => Ok(()),
+        CountFile::Count(found) => {
             Err(IndexError::OtherCount { path: folder.to_owned(), found, wanted: count })
         }
-        Said::Nothing => write(folder, count),
-        Said::Damaged(text) => {
+        CountFile::Nothing => write(folder, count),
+        CountFile::Damaged(text) => {
             tracing::error!(text, count, "the number of shards was damaged; it is written again");
             write(folder, count)
         }
     }
 }
 
-fn read(folder: &Path) -> Result<Said, IndexError> {
+fn read(folder: &Path) -> Result<CountFile, IndexError> {
     let path = folder.join(COUNT_FILE);
     match fs::read_to_string(&path) {
-        Ok(text) if text == text_of(count_in(&text)) => Ok(Said::Count(count_in(&text))),
-        Ok(text) => Ok(Said::Damaged(text)),
+        Ok(text) if text == text_of(count_in(&text)) => Ok(CountFile::Count(count_in(&text))),
+        Ok(text) => Ok(CountFile::Damaged(text)),
         Err(error) if error.kind() == ErrorKind::InvalidData => {
-            Ok(Said::Damaged("no text".to_owned()))
+            Ok(CountFile::Damaged("no text".to_owned()))
         }
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Said::Nothing),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(CountFile::Nothing),
         Err(error) => Err(IndexError::io("cannot read", path)(error)),
     }
 }

@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sets_come_back() {
+    fn sets_round_trip() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.live");
         let (one, two) =

@@ -76,11 +76,11 @@ fn check(merged: bool) {
 }
 
 #[test]
-fn an_earlier_index_answers_as_before_until_it_is_listed_anew() {
+fn an_earlier_index_answers_as_before_until_it_is_listed_again() {
     check(false);
 }
 
 #[test]
-fn an_earlier_index_that_was_merged_is_read_anew_too() {
+fn an_earlier_index_that_was_merged_is_read_again_too() {
     check(true);
 }

@@ -41,11 +41,11 @@ fn prepared(set: &ShardSet, source: &Memory) -> RepositoryInfo {
     repository
 }
 
-fn told(set: &ShardSet, source: &Memory, repository: &RepositoryInfo) {
-    told_of(set, source, repository, "c0ffee");
+fn apply_history(set: &ShardSet, source: &Memory, repository: &RepositoryInfo) {
+    apply_history_at(set, source, repository, "c0ffee");
 }
 
-fn told_of(set: &ShardSet, source: &Memory, repository: &RepositoryInfo, commit: &str) {
+fn apply_history_at(set: &ShardSet, source: &Memory, repository: &RepositoryInfo, commit: &str) {
     let changes = vec![
         change("ada.rs", source.put(b"needle a"), MARCH, 0),
         change("bob.rs", source.put(b"needle b"), JULY, 1),
@@ -93,7 +93,7 @@ fn files_are_found_by_their_last_change() {
     assert!(skips(&before, SkipReason::IndexStale), "{:?}", before.skipped);
     assert!(all(&set, "needle").complete);
 
-    told(&set, &source, &repository);
+    apply_history(&set, &source, &repository);
     assert!(!shard.history_pending(repository.id));
     check(&set);
     settle(&set);
@@ -107,7 +107,7 @@ fn merges_and_new_commits_keep_what_is_known() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
     let repository = prepared(&set, &source);
-    told(&set, &source, &repository);
+    apply_history(&set, &source, &repository);
     let mut files = vec![
         file("ada.rs", source.put(b"needle a")),
         file("bob.rs", source.put(b"needle b")),
@@ -124,7 +124,7 @@ fn merges_and_new_commits_keep_what_is_known() {
     let response = all(&set, "needle author:ada");
     assert_eq!((paths(&response), response.complete), (vec!["ada.rs".to_owned()], false));
     assert!(shard.history_pending(repository.id));
-    told_of(&set, &source, &repository, "000003");
+    apply_history_at(&set, &source, &repository, "000003");
     check(&set);
 }
 
@@ -133,7 +133,7 @@ fn what_is_read_later_counts_at_once() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
     let repository = prepared(&set, &source);
-    told(&set, &source, &repository);
+    apply_history(&set, &source, &repository);
     check(&set);
     let shard = set.shard_of(repository.id).unwrap();
     let found = |author: &str| paths(&all(&set, &format!("needle author:{author}")));
@@ -153,8 +153,9 @@ fn what_is_read_later_counts_at_once() {
 
     // A new history numbers the authors differently and lacks some files.
     let authors = vec!["Cy <cy@else.org>".to_owned()];
-    let anew = HistoryUpdate { authors, ..history("c0ffee", vec![change("ada.rs", ada, JULY, 0)]) };
-    shard.set_history(repository.id, &anew).unwrap();
+    let replacement =
+        HistoryUpdate { authors, ..history("c0ffee", vec![change("ada.rs", ada, JULY, 0)]) };
+    shard.set_history(repository.id, &replacement).unwrap();
     assert_eq!((found("cy"), found("bob")), (vec!["ada.rs".to_owned()], vec![]));
 }
 
@@ -171,7 +172,7 @@ fn a_damaged_history_is_as_if_it_had_not_been_read() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
     let repository = prepared(&set, &source);
-    told(&set, &source, &repository);
+    apply_history(&set, &source, &repository);
     drop(set);
     let (path, bytes) = histories(folder.path()).pop().unwrap();
     for at in 0..bytes.len() {
@@ -184,7 +185,7 @@ fn a_damaged_history_is_as_if_it_had_not_been_read() {
         assert_eq!(all(&set, "needle").results.len(), 3);
     }
     let set = open(folder.path());
-    told(&set, &source, &repository);
+    apply_history(&set, &source, &repository);
     check(&set);
 }
 
@@ -194,14 +195,14 @@ fn no_history_leaks() {
     let (set, source) = (open(folder.path()), Memory::default());
     let repository = prepared(&set, &source);
     for _ in 0..3 {
-        told(&set, &source, &repository);
+        apply_history(&set, &source, &repository);
         assert_eq!(histories(folder.path()).len(), 1);
     }
     let shard = set.shard_of(repository.id).unwrap();
     shard.remove_repository(repository.id).unwrap();
     assert!(histories(folder.path()).is_empty());
     // A history that arrives too late is not kept.
-    told(&set, &source, &repository);
+    apply_history(&set, &source, &repository);
     assert!(histories(folder.path()).is_empty());
     assert!(shard.history(repository.id).is_none() && !shard.history_pending(repository.id));
 }

@@ -96,7 +96,7 @@ fn results_have_the_bytes_of_the_file_and_its_text() {
 }
 
 #[test]
-fn an_encoding_that_a_repository_names_is_read_anew_when_it_changes() {
+fn files_are_read_again_when_their_declared_encoding_changes() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
     let repository = info(1, "a/b");
@@ -448,9 +448,9 @@ fn what_is_left_out_is_listed_with_its_reason() {
     let mut reasons = [OmitReason::TooLarge, OmitReason::Missing, OmitReason::Corrupt]
         .map(|reason| format!("1: {}", reason.explain()));
     reasons.sort();
-    let mut told = response.skipped[0].items.clone();
-    told.sort();
-    assert_eq!(told, reasons);
+    let mut listed = response.skipped[0].items.clone();
+    listed.sort();
+    assert_eq!(listed, reasons);
     let strict = SearchRequest { require_complete: true, ..request("text") };
     assert!(matches!(search(&set, &strict), Err(SearchError::Incomplete(_))));
 }

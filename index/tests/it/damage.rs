@@ -167,8 +167,8 @@ fn damage_of_one_shard_leaves_the_others_alone() {
     let repositories: Vec<RepositoryInfo> = (0..2u32)
         .map(|number| {
             let ids = (1..).map(|id| info(id, &format!("a/{number}")));
-            let is_there = |info: &RepositoryInfo| set.number_of(info.id) == number;
-            ids.into_iter().find(is_there).unwrap()
+            let is_in_shard = |info: &RepositoryInfo| set.number_of(info.id) == number;
+            ids.into_iter().find(is_in_shard).unwrap()
         })
         .collect();
     // The segment is so large that its first page only has content, which opening does not read.
@@ -197,7 +197,7 @@ fn damage_of_one_shard_leaves_the_others_alone() {
 }
 
 #[test]
-fn a_lost_manifest_is_told_until_every_repository_is_back() {
+fn a_lost_manifest_is_reported_until_every_repository_is_back() {
     let folder = tempfile::tempdir().unwrap();
     let source = Memory::default();
     let set = ShardSet::open(folder.path(), 1, options()).unwrap();
@@ -212,9 +212,9 @@ fn a_lost_manifest_is_told_until_every_repository_is_back() {
     drop(set);
     flip(&folder.path().join("0000/manifest"), 30);
     let set = ShardSet::open(folder.path(), 1, options()).unwrap();
-    let told = damage(&set);
-    assert_eq!(told.len(), 1);
-    assert_eq!(told[0].repositories, [repositories[0].id, repositories[1].id]);
+    let reports = damage(&set);
+    assert_eq!(reports.len(), 1);
+    assert_eq!(reports[0].repositories, [repositories[0].id, repositories[1].id]);
     let only = |id| Visible::Only(Arc::new([id].into()));
     assert!(!all(&set, "needle").complete);
     let unconcerned = SearchRequest { visible: only(repositories[2].id), ..request("needle") };
@@ -229,7 +229,7 @@ fn a_lost_manifest_is_told_until_every_repository_is_back() {
 }
 
 #[test]
-fn a_damaged_number_of_shards_is_counted_anew() {
+fn a_damaged_number_of_shards_is_recounted() {
     let folder = tempfile::tempdir().unwrap();
     prepared(folder.path());
     let path = folder.path().join("shards");
@@ -274,7 +274,7 @@ fn leftovers_are_removed_on_opening() {
 }
 
 #[test]
-fn a_lost_segment_is_told() {
+fn a_lost_segment_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     prepared(folder.path());
     let shard = shard_folder(folder.path());

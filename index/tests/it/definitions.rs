@@ -52,7 +52,7 @@ fn definitions(set: &ShardSet, query: &str) -> Vec<String> {
 }
 
 #[test]
-fn definitions_come_with_maintenance() {
+fn maintenance_adds_definitions() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source, repository) = (open(folder.path()), Memory::default(), info(1, "a/b"));
     index(&set, &source, &repository, &FILES);

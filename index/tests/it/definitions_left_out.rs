@@ -6,7 +6,7 @@ use aeterna_index::{OmitReason, ShardOptions, ShardSet};
 use crate::support::{Memory, all, index, info, open, options, paths, settle};
 
 #[test]
-fn files_without_definitions_are_told_and_tried_again() {
+fn files_without_definitions_are_reported_and_tried_again() {
     let folder = tempfile::tempdir().unwrap();
     let code = "fn wanted() { 1 + 1; }\n".repeat(100);
     let (source, repository) = (Memory::default(), info(1, "a/b"));

@@ -274,7 +274,7 @@ fn a_copy_is_replaced_while_it_is_searched() {
     set.shard(0).unwrap().export(&second).unwrap();
 
     // If the exchange fails, searches continue, but nothing can be written any more.
-    let there = copy.folder_of(0);
+    let copy_folder = copy.folder_of(0);
     let failing = copy.replace_shard(0, || Err(IndexError::NotHeld { shard: 0 }));
     assert!(matches!(failing, Err(IndexError::NotHeld { .. })));
     assert_eq!(answers(&copy), before);
@@ -283,8 +283,8 @@ fn a_copy_is_replaced_while_it_is_searched() {
 
     let replaced = copy.replace_shard(0, || {
         assert_eq!(answers(&copy), before, "searches go on meanwhile");
-        fs::remove_dir_all(&there).unwrap();
-        fs::rename(&second, &there).unwrap();
+        fs::remove_dir_all(&copy_folder).unwrap();
+        fs::rename(&second, &copy_folder).unwrap();
         assert_eq!(answers(&copy), before, "also when its files have other names, or none");
         Ok::<(), IndexError>(())
     });

@@ -114,7 +114,7 @@ fn gather(
     random: &mut Random,
 ) -> (Vec<String>, Gathered) {
     let at = |number: usize| cursors.map(|cursors| cursors[number].clone().unwrap());
-    let mut said: Vec<Part> = (0..parts.len())
+    let mut sources: Vec<Part> = (0..parts.len())
         .map(|number| {
             let cursor = at(number)
                 .map(|(pinned, place)| cursor_at(&pinned, place.window, place.within).unwrap());
@@ -137,19 +137,19 @@ fn gather(
         // Some results arrive before they are waited for.
         if random.once_in(2) {
             let source = random.index(parts.len());
-            said[source].deliver(&mut gather, source, random.index(4));
+            sources[source].deliver(&mut gather, source, random.index(4));
         }
         match gather.step() {
             Step::Take(ranked) => taken.extend(ranked.results),
-            Step::Wait(source) => said[source].deliver(&mut gather, source, random.index(4)),
-            Step::Resume(source) => said[source].is_paused = false,
+            Step::Wait(source) => sources[source].deliver(&mut gather, source, random.index(4)),
+            Step::Resume(source) => sources[source].is_paused = false,
             Step::Done => break,
         }
     }
     while !gather.is_over() {
         let source = random.index(parts.len());
         if !gather.end_paused(source) {
-            said[source].deliver(&mut gather, source, random.index(4));
+            sources[source].deliver(&mut gather, source, random.index(4));
         }
     }
     let taken = taken.into_iter().map(|result| String::from_utf8(result).unwrap());
@@ -186,13 +186,13 @@ pub fn texts(response: &SearchResponse) -> Vec<String> {
 }
 
 /// Returns a response without its results, times and amounts of work.
-pub fn told(response: &SearchResponse) -> Summary {
-    let mut told = Summary::from(response.clone());
-    told.steps.clear();
-    told.explain = None;
-    told.skipped.sort_by_key(|skipped| skipped.reason.as_str());
-    told.skipped.iter_mut().for_each(|skipped| skipped.items.sort());
-    told
+pub fn summarize(response: &SearchResponse) -> Summary {
+    let mut summary = Summary::from(response.clone());
+    summary.steps.clear();
+    summary.explain = None;
+    summary.skipped.sort_by_key(|skipped| skipped.reason.as_str());
+    summary.skipped.iter_mut().for_each(|skipped| skipped.items.sort());
+    summary
 }
 
 pub fn indexed(folder: &Path, world: &World) -> ShardSet {
@@ -209,7 +209,7 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) {
     let wanted = search(set, &all).unwrap();
     let (results, gathered) = gather(set, &parts, &all, None, random);
     assert_eq!(results, texts(&wanted), "{place}");
-    assert_eq!(told(&gathered.response), told(&wanted), "{place}");
+    assert_eq!(summarize(&gathered.response), summarize(&wanted), "{place}");
     assert!(!gathered.more && gathered.response.elapsed == Duration::from_secs(1));
 
     // Each page costs as much as the first, so there should not be too many.
@@ -221,8 +221,8 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) {
     assert_eq!(paged, results, "{place}, pages of {}", exhaustive.page_size);
     for response in &responses {
         // Alerts repeat the query, which is a different one here.
-        let alerts = told(response).alerts;
-        assert_eq!(told(response), Summary { alerts, ..told(&wanted) }, "{place}");
+        let alerts = summarize(response).alerts;
+        assert_eq!(summarize(response), Summary { alerts, ..summarize(&wanted) }, "{place}");
     }
 
     // Pages of other searches have each result once.
@@ -352,16 +352,16 @@ fn two_parts(set: &ShardSet, source: &Memory) -> Vec<Vec<u32>> {
 }
 
 #[test]
-fn what_is_left_out_is_told_of_all() {
+fn omissions_of_all_parts_are_reported() {
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let set = ShardSet::open(folder.path(), SHARDS, options()).unwrap();
     let parts = two_parts(&set, &source);
     let mut random = Random::new(1);
     let mut ask = |query: &str| {
         let request = request(query);
-        let wanted = told(&search(&set, &request).unwrap());
+        let wanted = summarize(&search(&set, &request).unwrap());
         let gathered = gather(&set, &parts, &request, None, &mut random).1.response;
-        assert_eq!(told(&gathered), wanted, "{query}");
+        assert_eq!(summarize(&gathered), wanted, "{query}");
         wanted.skipped
     };
     let lost = ask("word");
@@ -387,7 +387,7 @@ fn unavailable() -> Skipped {
 }
 
 #[test]
-fn a_part_that_fails_is_told_and_the_rest_answers() {
+fn a_failed_part_is_reported_and_the_rest_answers() {
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let set = ShardSet::open(folder.path(), SHARDS, options()).unwrap();
     let parts = two_parts(&set, &source);
@@ -425,7 +425,7 @@ fn a_part_that_fails_is_told_and_the_rest_answers() {
 }
 
 #[test]
-fn what_nobody_could_be_asked_for_makes_counts_a_lower_bound() {
+fn unserved_shards_make_counts_a_lower_bound() {
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let set = ShardSet::open(folder.path(), SHARDS, options()).unwrap();
     let parts = two_parts(&set, &source);

@@ -9,7 +9,7 @@ use aeterna_index::search::{
 use aeterna_index::{NoProgress, ShardSet};
 use aeterna_testkit::Random;
 
-use crate::gathered::{Part, indexed, part, split, texts, told};
+use crate::gathered::{Part, indexed, part, split, summarize, texts};
 use crate::generate;
 use crate::support::{Memory, file, info, options, replace, request, search};
 
@@ -67,7 +67,7 @@ struct Gathering<'a> {
     share: usize,
     gather: Gather,
     sources: Vec<Source>,
-    said: Vec<Part>,
+    streams: Vec<Part>,
     taken: Vec<String>,
     broken: usize,
 }
@@ -75,14 +75,14 @@ struct Gathering<'a> {
 impl Gathering<'_> {
     fn begin(&mut self, source: Source) {
         let part = source.ask(self.set, self.whole, self.share);
-        self.gather.begin(self.said.len(), part.pinned.clone());
+        self.gather.begin(self.streams.len(), part.pinned.clone());
         self.sources.push(source);
-        self.said.push(part);
+        self.streams.push(part);
     }
 
     fn deliver(&mut self, number: usize, random: &mut Random) {
         let some = random.index(4);
-        let (source, part) = (&mut self.sources[number], &mut self.said[number]);
+        let (source, part) = (&mut self.sources[number], &mut self.streams[number]);
         let some = some.min(part.ranked.len());
         match &mut source.breaks_after {
             Some(left) if *left <= some => {
@@ -112,12 +112,12 @@ impl Gathering<'_> {
                     self.taken.extend(results.map(|result| String::from_utf8(result).unwrap()));
                 }
                 Step::Wait(source) => self.deliver(source, random),
-                Step::Resume(source) => self.said[source].is_paused = false,
+                Step::Resume(source) => self.streams[source].is_paused = false,
                 Step::Done => break,
             }
         }
         while !self.gather.is_over() {
-            let source = random.index(self.said.len());
+            let source = random.index(self.streams.len());
             if !self.gather.end_paused(source) {
                 self.deliver(source, random);
             }
@@ -145,7 +145,7 @@ fn all_pages(
             share: parts.len(),
             gather: Gather::new(&begin, page_of(whole).unwrap()),
             sources: Vec::new(),
-            said: Vec::new(),
+            streams: Vec::new(),
             taken: Vec::new(),
             broken: 0,
         };
@@ -175,7 +175,7 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) -> usize {
     let wanted = search(set, &all).unwrap();
     let (results, responses, mut broken) = all_pages(set, &parts, &all, random);
     assert_eq!(results, texts(&wanted), "{place}");
-    assert_eq!(told(&responses[0]), told(&wanted), "{place}");
+    assert_eq!(summarize(&responses[0]), summarize(&wanted), "{place}");
 
     let page_size = 1 + results.len() / 6 + random.index(9);
     let exhaustive = SearchRequest { facets: true, page_size, ..request(query) };
@@ -183,8 +183,8 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) -> usize {
     assert_eq!(paged, results, "{place}, pages of {page_size}");
     for response in &responses {
         // Alerts repeat the query, which is a different one here.
-        let alerts = told(response).alerts;
-        assert_eq!(told(response), Summary { alerts, ..told(&wanted) }, "{place}");
+        let alerts = summarize(response).alerts;
+        assert_eq!(summarize(response), Summary { alerts, ..summarize(&wanted) }, "{place}");
     }
     broken += more;
     // Searches that do not look at everything first have each result once.

@@ -40,7 +40,7 @@ fn indexed(hidden: &str) -> (tempfile::TempDir, ShardSet) {
 }
 
 /// Formats a response without its times.
-fn told(answer: &SearchResponse) -> String {
+fn describe(answer: &SearchResponse) -> String {
     let paths: Vec<String> = answer.results.iter().map(path).collect();
     let explain = answer.explain.as_ref().unwrap();
     let looked_at = (explain.candidates, explain.verified);
@@ -60,7 +60,7 @@ fn hidden_text_decides_on_nothing() {
                 page_size: 1,
                 ..request(query)
             };
-            told(&set.search(&request).unwrap())
+            describe(&set.search(&request).unwrap())
         };
         QUERIES.map(search)
     };

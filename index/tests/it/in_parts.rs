@@ -161,36 +161,36 @@ fn parts_are_found_as_one() {
 }
 
 #[test]
-fn uneven_parts_are_told() {
+fn uneven_parts_are_reported() {
     let folder = tempfile::tempdir().unwrap();
     let source = Memory::default();
     let set = with_small(folder.path(), &source);
     let parts = parts(&set);
-    let said = |set: &ShardSet| {
+    let incomplete = |set: &ShardSet| {
         let (_, response) = gathered(set, "needle count:all");
         let stale = response.skipped.iter().find(|one| one.reason == SkipReason::IndexStale);
         assert_eq!(response.complete, stale.is_none(), "{:?}", response.skipped);
         stale.map(|stale| stale.items.clone())
     };
-    let told = Some(vec!["acme/large".to_owned()]);
-    assert_eq!(said(&set), None);
+    let expected = Some(vec!["acme/large".to_owned()]);
+    assert_eq!(incomplete(&set), None);
     put(&set, &source, &parts[0], "c0ffee");
-    assert_eq!(said(&set), told, "two parts are missing");
+    assert_eq!(incomplete(&set), expected, "two parts are missing");
     parts[1..].iter().for_each(|part| put(&set, &source, part, "c0ffee"));
-    assert_eq!(said(&set), None);
+    assert_eq!(incomplete(&set), None);
     put(&set, &source, &parts[1], "decaf");
-    assert_eq!(said(&set), told, "one part is of another commit");
+    assert_eq!(incomplete(&set), expected, "one part is of another commit");
     put(&set, &source, &parts[0], "decaf");
     put(&set, &source, &parts[2], "decaf");
-    assert_eq!(said(&set), None);
+    assert_eq!(incomplete(&set), None);
     let four = parts[1].part.map(|part| Part { of: 4, ..part });
     put(&set, &source, &RepositoryInfo { part: four, ..parts[1].clone() }, "decaf");
-    assert_eq!(said(&set), told, "there are to be more");
+    assert_eq!(incomplete(&set), expected, "there are to be more");
     put(&set, &source, &parts[1], "decaf");
     set.shard_of(parts[0].id).unwrap().remove_repository(parts[0].id).unwrap();
-    assert_eq!(said(&set), told, "the first part is missing");
+    assert_eq!(incomplete(&set), expected, "the first part is missing");
     for part in &parts[1..] {
         set.shard_of(part.id).unwrap().remove_repository(part.id).unwrap();
     }
-    assert_eq!(said(&set), None);
+    assert_eq!(incomplete(&set), None);
 }

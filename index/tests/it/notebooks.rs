@@ -56,7 +56,7 @@ fn code_in_notebooks_is_found_as_it_is_typed() {
 }
 
 #[test]
-fn text_with_a_nul_is_found_and_other_binary_files_are_told() {
+fn text_with_a_nul_is_found_and_other_binary_files_are_reported() {
     let log = [&b"a line of the log\n".repeat(40)[..], &[0; 16], b"\nrestarted after power loss\n"];
     let (_folder, set) = indexed(&[
         ("fields.ts", b"const separator = \"\0\";\nexport function splitFields() {}\n"),

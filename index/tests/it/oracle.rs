@@ -72,7 +72,7 @@ fn answers(set: &ShardSet, query: &str) -> Vec<String> {
 }
 
 /// Changes an index randomly, and compares it with a new index of the same repositories.
-fn life(seed: u64) {
+fn run_history(seed: u64) {
     let mut random = Random::new(seed);
     let mut world = generate::world(&mut random, false);
     let folder = tempfile::tempdir().unwrap();
@@ -128,6 +128,6 @@ fn check_revisions(set: &ShardSet, world: &World) {
 }
 
 #[test]
-fn a_life_of_updates_ends_where_one_go_does() {
-    (0..10).for_each(life);
+fn incremental_updates_equal_a_fresh_index() {
+    (0..10).for_each(run_history);
 }

@@ -227,24 +227,24 @@ fn a_cursor_wants_its_shards() {
     let of_both = search(&set, &first).unwrap().next;
     let of_one =
         search(&set, &SearchRequest { shards: Some(vec![1]), ..first.clone() }).unwrap().next;
-    let go_on = |cursor: &Option<String>, shards: Option<&[u32]>| {
+    let resume = |cursor: &Option<String>, shards: Option<&[u32]>| {
         let shards = shards.map(<[u32]>::to_vec);
         search(&set, &SearchRequest { shards, cursor: cursor.clone(), ..first.clone() })
     };
     let whole = rest(&set, &first, of_both.clone());
-    assert!(go_on(&of_both, Some(&[0, 1])).is_ok() && go_on(&of_one, Some(&[0, 1])).is_ok());
+    assert!(resume(&of_both, Some(&[0, 1])).is_ok() && resume(&of_one, Some(&[0, 1])).is_ok());
     assert_eq!(
         rest(&set, &first, of_one.clone()),
         rest(&set, &SearchRequest { shards: Some(vec![1]), ..first.clone() }, of_one.clone()),
         "it goes on with the shards it began with"
     );
     for shards in [&[1][..], &[0], &[]] {
-        let expired = go_on(&of_both, Some(shards));
+        let expired = resume(&of_both, Some(shards));
         assert!(matches!(expired, Err(SearchError::ExpiredCursor)), "{shards:?}: {expired:?}");
     }
     set.close_shard(0);
-    assert!(matches!(go_on(&of_both, None), Err(SearchError::ExpiredCursor)));
-    assert!(go_on(&of_one, None).is_ok());
+    assert!(matches!(resume(&of_both, None), Err(SearchError::ExpiredCursor)));
+    assert!(resume(&of_one, None).is_ok());
     set.open_shard(0).unwrap();
     assert_eq!(rest(&set, &first, of_both), whole, "it is back as it was");
 }

@@ -143,12 +143,12 @@ fn the_default_branch_comes_first() {
 }
 
 #[test]
-fn attributes_that_no_forge_has_told_of_are_unknown() {
+fn attributes_that_no_forge_has_reported_are_unknown() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
     let plain = RepositoryInfo { public: false, ..info(1, "a/b") };
     index(&set, &source, &plain, &[("x", b"text\n")]);
-    let told = |query: &str| {
+    let suggested = |query: &str| {
         let alerts = all(&set, query).alerts.into_iter();
         let unknown = alerts.filter(|alert| alert.code == "unknown-attribute");
         unknown.map(|alert| alert.rewrite.unwrap_or_default()).collect::<Vec<_>>()
@@ -163,14 +163,14 @@ fn attributes_that_no_forge_has_told_of_are_unknown() {
         "topic:x",
         "-topic:x",
     ] {
-        assert_eq!(told(&format!("text {query}")), ["text count:all"], "{query}");
+        assert_eq!(suggested(&format!("text {query}")), ["text count:all"], "{query}");
         let joined = format!("text AND {query} lang:c");
-        assert_eq!(told(&joined), ["text lang:c count:all"], "{query}");
+        assert_eq!(suggested(&joined), ["text lang:c count:all"], "{query}");
     }
     for query in ["text fork:no", "text archived:no", "text is:vendored"] {
-        assert_eq!(told(query), [""; 0], "{query}");
+        assert_eq!(suggested(query), [""; 0], "{query}");
     }
     index(&set, &source, &info(2, "a/c"), &[("x", b"text\n")]);
-    assert_eq!(told("text is:private"), [""; 0], "one is public: a forge has told");
-    assert_eq!(told("text is:fork"), ["text count:all"]);
+    assert_eq!(suggested("text is:private"), [""; 0], "one is public: a forge has told");
+    assert_eq!(suggested("text is:fork"), ["text count:all"]);
 }

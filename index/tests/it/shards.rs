@@ -132,8 +132,8 @@ fn closing_cancels_updates_and_waits_for_them() {
     let shard = set.shard_of(repository.id).unwrap();
     let before = files_of(&set.folder_of(shard.number()));
     let (read, reads) = channel();
-    let (go_on, told) = channel();
-    let source = Held { read, go_on: Mutex::new(told), source: Memory::default() };
+    let (go_on, resumed) = channel();
+    let source = Held { read, go_on: Mutex::new(resumed), source: Memory::default() };
     let update = replace(&repository, "2", files(&source.source, 64));
     std::thread::scope(|scope| {
         let (set, shard, source, update) = (&set, &shard, &source, &update);
