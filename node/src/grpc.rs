@@ -151,7 +151,7 @@ impl Node for NodeService {
         let for_caller = state.access.is_on();
         let parts =
             stream::unfold((parts, may_resume), move |(mut parts, may_resume)| async move {
-                let part = parts.next_or_sign().await?;
+                let part = parts.next_or_keepalive().await?;
                 Some((gather::encoded(part, for_caller).map_err(failed), (parts, may_resume)))
             });
         Ok(Response::new(parts.boxed()))

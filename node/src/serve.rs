@@ -374,7 +374,7 @@ async fn end(
     };
     tokio::select! {
         () = ending => {}
-        () = stop.hurry.cancelled() => {}
+        () = stop.forced.cancelled() => {}
         () = tokio::time::sleep(stop.remaining(timeout * END_SHARE / 100)) => {
             tracing::warn!("work was still running when the time for the shutdown had passed; it continues at the next start");
         }

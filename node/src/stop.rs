@@ -13,7 +13,7 @@ pub struct Stop {
     /// Accept no new work.
     pub asked: CancellationToken,
     /// Stop waiting for running work.
-    pub hurry: CancellationToken,
+    pub forced: CancellationToken,
     /// No work is left; only responses may still be sent.
     pub drained: CancellationToken,
     signalled: Arc<AtomicBool>,
@@ -32,7 +32,7 @@ impl Stop {
         let is_second = self.signalled.swap(true, Ordering::AcqRel);
         if is_second {
             tracing::warn!("a second signal: stopping immediately");
-            self.hurry.cancel();
+            self.forced.cancel();
         }
         is_second
     }
@@ -92,9 +92,9 @@ mod tests {
     fn a_second_signal_stops_immediately() {
         let stop = Stop::default();
         assert!(!stop.signal());
-        assert!(stop.asked.is_cancelled() && !stop.hurry.is_cancelled());
+        assert!(stop.asked.is_cancelled() && !stop.forced.is_cancelled());
         assert!(stop.signal());
-        assert!(stop.hurry.is_cancelled());
+        assert!(stop.forced.is_cancelled());
     }
 
     #[test]
@@ -104,7 +104,7 @@ mod tests {
         stop.begin();
         assert!(!stop.signal());
         stop.begin();
-        assert!(stop.asked.is_cancelled() && !stop.hurry.is_cancelled());
+        assert!(stop.asked.is_cancelled() && !stop.forced.is_cancelled());
         assert!(stop.signal());
     }
 
@@ -114,7 +114,7 @@ mod tests {
         stop.signal();
         stop.fail("one".to_owned());
         stop.fail("another".to_owned());
-        assert!(!stop.hurry.is_cancelled());
+        assert!(!stop.forced.is_cancelled());
         assert_eq!(stop.failed(), Some("one"));
     }
 

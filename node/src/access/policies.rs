@@ -194,7 +194,7 @@ impl Access {
     /// logged.
     pub async fn follow(self: Arc<Self>) {
         let Some(control) = &self.control else { return };
-        let mut told = String::new();
+        let mut last_error = String::new();
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             let refreshed = match control.policies.refresh(self.manager.catalog()).await {
@@ -204,12 +204,12 @@ impl Access {
                 failed => failed,
             };
             match refreshed {
-                Ok(()) => told.clear(),
+                Ok(()) => last_error.clear(),
                 Err(error) => {
                     let error = error.to_string();
-                    if error != told {
+                    if error != last_error {
                         tracing::error!(%error, "cannot load the policies; those before stay in force");
-                        told = error;
+                        last_error = error;
                     }
                 }
             }

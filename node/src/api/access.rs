@@ -247,7 +247,7 @@ pub struct PolicyChanged {
     pub preview: Option<PolicyPreview>,
 }
 
-/// What policies would change, if they were in force.
+/// The effect that proposed policies would have.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PolicyPreview {
@@ -405,8 +405,8 @@ impl AuditEntry {
     /// Returns the action, and the operation if the action's name does not imply it.
     pub fn operation(&self) -> String {
         let operation = self.details().and_then(|detail| detail.operation).unwrap_or_default();
-        let is_said = self.action.to_lowercase().contains(&operation) || operation == "read";
-        if is_said { self.action.clone() } else { format!("{} ({operation})", self.action) }
+        let is_implied = self.action.to_lowercase().contains(&operation) || operation == "read";
+        if is_implied { self.action.clone() } else { format!("{} ({operation})", self.action) }
     }
 
     /// Returns the resource, with the URL if it is a repository.

@@ -61,7 +61,7 @@ pub struct ChangedLine {
     pub cut: bool,
 }
 
-/// What a commit did to a line.
+/// Whether a commit added or removed a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LineChange {

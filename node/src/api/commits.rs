@@ -92,7 +92,7 @@ impl CommitList {
     }
 }
 
-/// How much a diff says about each file.
+/// Level of detail for each file of a diff.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum DiffDetail {

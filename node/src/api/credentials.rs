@@ -102,7 +102,7 @@ pub struct Credential {
     pub kind: String,
     /// User name.
     pub user: Option<String>,
-    /// Where the secret is.
+    /// Location of the secret.
     pub secret_in: String,
     /// Whether it may be sent over `http://`.
     pub allow_http: bool,
@@ -156,7 +156,7 @@ pub struct CredentialChanged {
     pub retried: usize,
 }
 
-/// What to test a credential with.
+/// Parameters for testing a credential.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CredentialTestRequest {

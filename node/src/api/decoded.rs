@@ -1,4 +1,4 @@
-//! Chunks of files in other encodings, for those who show or send their text.
+//! Adjusts the offsets in chunks of files that are not UTF-8.
 
 use std::borrow::Cow;
 

@@ -45,7 +45,7 @@ pub struct FileInCommit {
 }
 
 pub fn commit_time(seconds: i64) -> String {
-    // A commit can name a year that no calendar has.
+    // A commit's time may be out of range.
     time_of(OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH))
 }
 

@@ -1,4 +1,4 @@
-//! Addresses of the pages of repositories and files, for whatever names they have.
+//! URLs of the pages of repositories and files, with their names escaped.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 

@@ -1,5 +1,5 @@
-//! What goes over the wire: the types that the HTTP handlers answer with, that `/openapi.json`
-//! describes, and that the client commands read.
+//! Types of the HTTP API. Handlers send them, `/openapi.json` describes them, and the command line
+//! reads them.
 
 pub mod access;
 pub mod change_lines;

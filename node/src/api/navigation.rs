@@ -51,7 +51,7 @@ impl PositionParameters {
     }
 }
 
-/// What is looked up for a name.
+/// The kind of a lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lookup {
     Definitions,
@@ -203,7 +203,7 @@ impl From<Upload> for ScipUpload {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ScipUploaded {
-    /// What was stored.
+    /// The stored index.
     pub upload: ScipUpload,
     /// Number of files that the commit lacks, that have another text there, or that are too large.
     pub skipped_files: u64,

@@ -9,7 +9,7 @@ use super::search::{SearchResult, Skipped, Span};
 /// Media type of a problem document.
 pub const PROBLEM_TYPE: &str = "application/problem+json";
 
-/// What went wrong and what to do about it.
+/// An error, as an RFC 9457 problem document.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProblemBody {
@@ -20,7 +20,7 @@ pub struct ProblemBody {
     pub title: String,
     /// HTTP status.
     pub status: u16,
-    /// What was asked, what failed, what to do.
+    /// Description of the error and its remedy.
     pub detail: String,
     /// Stable error code, for programs.
     pub code: String,

@@ -1,7 +1,7 @@
-//! Results written as JSON, straight from the engine's.
+//! Writes the engine's results directly as JSON.
 //!
-//! An answer can have millions of ranges, so they are not first made into the types that describe
-//! the API; what is written is what those types would be written as.
+//! An answer can have millions of ranges, so results are not converted to the API's types first.
+//! The output equals the serialisation of those types.
 
 use aeterna_index::Ticket;
 use aeterna_index::search::{
@@ -143,7 +143,7 @@ pub fn unite_results(results: &mut Vec<Vec<u8>>) {
             let united = SearchResult { match_count, ..parsed.swap_remove(0) };
             results[0] = json(&united);
         }
-        // A node of another version has told of it: its count is that of one part.
+        // The result is from a node of another version, so its count covers only one part.
         Err(error) => tracing::warn!(%error, "cannot combine the states of a repository's parts"),
     }
     results.truncate(1);
@@ -224,8 +224,7 @@ fn list<T>(into: &mut Vec<u8>, name: &str, values: &[T], write: impl Fn(&mut Vec
 fn field<T: Serialize + ?Sized>(into: &mut Vec<u8>, name: &str, value: &T) {
     into.extend_from_slice(name.as_bytes());
     let before = into.len();
-    // Texts, numbers and lists of texts, written to memory: it cannot fail. Should it, the answer
-    // stays JSON.
+    // Serialising these values to memory cannot fail. The fallback keeps the JSON valid.
     if serde_json::to_writer(&mut *into, value).is_err() {
         into.truncate(before);
         into.extend_from_slice(b"null");

@@ -14,7 +14,7 @@ use super::question::SearchMode;
 pub struct SearchParameters {
     /// The query.
     pub q: String,
-    /// Results of a page; `count:` in the query wins.
+    /// Number of results per page; `count:` in the query overrides it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[param(minimum = 1)]
     #[schema(minimum = 1)]
@@ -58,17 +58,18 @@ pub struct SearchAnswer {
     pub related: Vec<SearchResult>,
     /// Counts and time.
     pub stats: Stats,
-    /// Whether everything that may match was looked at or is on a later page. A repository that was never indexed
-    /// counts as left out; one whose last sync failed is searched as it was indexed before.
+    /// Whether everything that may match was searched or is on a later page. A repository that was
+    /// never indexed counts as left out; one whose last sync failed is searched in its last indexed
+    /// state.
     pub complete: bool,
     /// What was left out and why.
     pub skipped: Vec<Skipped>,
     /// Advice on the query.
     pub alerts: Vec<Alert>,
-    /// Documents by attribute, where asked for.
+    /// Document counts by attribute, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub facets: Option<Facets>,
-    /// How the answer was found, where asked for.
+    /// Query plan and statistics, if requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explain: Option<Explain>,
     /// Cursor of the next page; null on the last one.
@@ -88,11 +89,11 @@ pub struct Corrected {
     pub results: Vec<SearchResult>,
     /// Counts and time.
     pub stats: Stats,
-    /// Cursor of the next page, for a search for `query`; null where there is none.
+    /// Cursor of the next page of `query`; null on the last one.
     pub next_cursor: Option<String>,
 }
 
-/// What a result is.
+/// The type of a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ResultType {
@@ -153,7 +154,7 @@ pub struct ForgePage {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SearchResult {
-    /// What it is.
+    /// Type of the result.
     #[serde(rename = "type")]
     pub kind: ResultType,
     /// Name of the repository, `owner/name`.
@@ -164,8 +165,8 @@ pub struct SearchResult {
     pub commit: String,
     /// Indexed branches and tags that hold the document, the default branch first.
     pub branches: Vec<String>,
-    /// Path from the repository's root; bytes that are not UTF-8 are replaced by U+FFFD. For what is on a forge alone,
-    /// such as `issues/7`, `pulls/8` or `wiki/Home`.
+    /// Path from the repository's root; bytes that are not UTF-8 are replaced by U+FFFD. Documents
+    /// that exist only on a forge have paths such as `issues/7`, `pulls/8` or `wiki/Home`.
     pub path: String,
     /// The path's bytes, only where they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -217,7 +218,7 @@ pub struct Chunk {
     /// The file's encoding, such as `windows-1252`, only where `content` was decoded from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encoding: Option<String>,
-    /// Where `content` starts.
+    /// Position of the start of `content`.
     pub start: Position,
     /// Matches in it, ascending.
     pub ranges: Vec<Range>,
@@ -267,7 +268,7 @@ pub struct Symbol {
     /// Enclosing symbol, such as the type of a method.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container: Option<String>,
-    /// Where the name stands.
+    /// Position of the name.
     pub range: Range,
 }
 
@@ -292,7 +293,7 @@ pub struct Stats {
 pub struct Count {
     /// The number.
     pub value: u64,
-    /// Whether it is exact (`eq`) or at least so many (`gte`).
+    /// Whether the count is exact (`eq`) or a lower bound (`gte`).
     pub relation: Relation,
 }
 
@@ -311,9 +312,9 @@ pub enum Relation {
 pub struct Shards {
     /// Number of shards that may hold repositories of the caller.
     pub total: u64,
-    /// Those that answered.
+    /// Number of shards that answered.
     pub answered: u64,
-    /// Those that did not.
+    /// Number of shards that did not answer.
     pub failed: u64,
 }
 
@@ -332,7 +333,7 @@ pub struct Skipped {
 /// Advice on the query that does not stop it.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Alert {
-    /// A stable word for programs.
+    /// Stable code, for programs.
     pub code: String,
     /// A sentence for a person.
     pub message: String,
@@ -362,7 +363,7 @@ pub struct Facets {
     /// By kind, in the words of `type:`; only for `type:any`.
     #[serde(rename = "type", default, skip_serializing_if = "Vec::is_empty")]
     pub kind: Vec<FacetValue>,
-    /// Whether the counts are exact or at least so many.
+    /// Whether the counts are exact or lower bounds.
     pub relation: Relation,
 }
 
@@ -375,7 +376,7 @@ pub struct FacetValue {
     pub count: u64,
 }
 
-/// How an answer was found.
+/// The query plan and statistics of a search.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Explain {
@@ -385,7 +386,7 @@ pub struct Explain {
     pub plan: String,
     /// Segments read.
     pub segments: u64,
-    /// Documents that filters and trigrams left of the segments read.
+    /// Number of documents that passed the filters and trigrams.
     pub candidates: u64,
     /// Documents whose content or path was checked.
     pub verified: u64,

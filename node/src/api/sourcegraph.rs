@@ -22,7 +22,7 @@ pub enum Found {
         /// Lines with matches, where `cm` asks for chunks.
         #[serde(rename = "chunkMatches", skip_serializing_if = "Option::is_none")]
         chunks: Option<Vec<FoundChunk>>,
-        /// Lines with matches, where it does not.
+        /// Lines with matches, unless `cm` asks for chunks.
         #[serde(rename = "lineMatches", skip_serializing_if = "Option::is_none")]
         lines: Option<Vec<FoundLine>>,
     },
@@ -302,11 +302,11 @@ pub struct Progress {
 /// Why something was left out.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct LeftOut {
-    /// For programs.
+    /// Stable code, for programs.
     pub reason: String,
-    /// In a few words.
+    /// Short summary.
     pub title: String,
-    /// In a sentence.
+    /// Full explanation.
     pub message: String,
     /// `info` or `warn`.
     pub severity: &'static str,

@@ -1,4 +1,4 @@
-//! How much repositories are used.
+//! Usage statistics of repositories.
 
 use aeterna_repo::catalog::{RepositoryUsage as Stored, UsageCounts};
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 use super::time_of;
 
-/// The use of a tenant's repositories on the last days.
+/// Usage of a tenant's repositories in recent days.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Usage {
     /// All repositories together, or the one that was asked for, by day, newest first. Days without use are left out.
@@ -16,7 +16,7 @@ pub struct Usage {
     pub repositories: Vec<RepositoryUsage>,
 }
 
-/// The use on a day.
+/// Usage on one day.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DayUsage {
     /// The day in UTC, such as `2026-12-21`.
@@ -27,7 +27,7 @@ pub struct DayUsage {
     pub reads: u64,
 }
 
-/// The use of a repository.
+/// Usage of one repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RepositoryUsage {

@@ -40,7 +40,7 @@ pub struct ZoektReply {
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektError {
-    /// What is wrong.
+    /// Description of the error.
     pub error: String,
 }
 
@@ -58,7 +58,8 @@ pub struct ZoektResult {
     shard_files_considered: u64,
     files_considered: u64,
     files_loaded: u64,
-    /// Files that may match and were not looked at, since enough was found: the counts are lower bounds.
+    /// Number of candidate files that were not read because enough matches were found. If it is not
+    /// 0, the counts are lower bounds.
     files_skipped: u64,
     shards_scanned: u64,
     /// Parts of the index that were not searched to their end for lack of time.
@@ -101,7 +102,7 @@ pub struct ZoektFile {
     line_matches: Vec<ZoektLine>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     chunk_matches: Vec<ZoektChunk>,
-    /// The whole file, where that is asked for.
+    /// The whole file, if requested.
     #[schema(value_type = Option<String>)]
     #[serde(skip_serializing_if = "Option::is_none")]
     content: Option<Base64>,
@@ -121,10 +122,10 @@ pub struct ZoektLine {
     line_start: u64,
     line_end: u64,
     line_number: u64,
-    /// As many lines before it as were asked for.
+    /// The requested lines of context before it.
     #[schema(value_type = String)]
     before: Base64,
-    /// As many lines after it.
+    /// The requested lines of context after it.
     #[schema(value_type = String)]
     after: Base64,
     file_name: bool,
@@ -232,12 +233,12 @@ impl ZoektReply {
         for skipped in &response.skipped {
             result.count_skipped(skipped);
         }
-        let is_told = result.crashes + result.files_skipped + result.shards_skipped > 0;
-        if !response.complete && !is_told {
+        let is_reported = result.crashes + result.files_skipped + result.shards_skipped > 0;
+        if !response.complete && !is_reported {
             result.crashes = 1;
         }
         result.skipped = response.skipped.into_iter().map(Skipped::shortened).collect();
-        // Positions and rewrites are of the translated query, which its writer does not know.
+        // Positions and rewrites refer to the translated query, which the client never sees.
         let alerts = response.alerts.into_iter();
         result.alerts = alerts
             .map(|alert| Alert { rewrite: None, position: None, ..Alert::from(alert) })
@@ -314,7 +315,7 @@ fn file(found: SearchResult, chunks: bool, context: usize) -> ZoektFile {
         repository_id: Uuid::parse_str(&found.repository_id).map_or(0, number_of),
     };
     let by_name = found.chunks.is_empty();
-    // Where nothing in the name was looked for, all of it counts.
+    // If the query has no pattern for the name, the whole name is the match.
     let whole = [Span { start: 0, end: path.len() as u64 }];
     let ranges = if found.path_ranges.is_empty() { &whole[..] } else { &found.path_ranges[..] };
     match (chunks, by_name) {
@@ -387,13 +388,13 @@ fn name_line(path: Vec<u8>, ranges: &[Span]) -> ZoektLine {
     }
 }
 
-/// Where each line of a text begins.
+/// Returns the offset of each line.
 fn line_starts(text: &[u8]) -> Vec<usize> {
     let ends = text.iter().enumerate().filter(|(_, byte)| **byte == b'\n');
     [0].into_iter().chain(ends.map(|(at, _)| at + 1)).collect()
 }
 
-/// One line match for each line with a match. A match over several lines is one on each of them.
+/// Returns each line with a match. A match over several lines is split.
 fn lines(chunk: &Chunk, context: usize) -> Vec<ZoektLine> {
     let content = bytes_of(&chunk.content, chunk.content_base64.as_deref());
     let starts = line_starts(&content);
@@ -410,7 +411,7 @@ fn lines(chunk: &Chunk, context: usize) -> Vec<ZoektLine> {
             let (start, end) = (start_of(line), start_of(line + 1));
             let without_end = end - usize::from(content[start..end].ends_with(b"\n"));
             let (from, to) = (from.max(start), to.min(without_end));
-            // An empty match is one; an empty line within a longer match is none.
+            // An empty match counts; an empty line within a longer match does not.
             if from >= to && range.end.offset > range.start.offset {
                 continue;
             }

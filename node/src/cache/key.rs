@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_are_told_apart() {
+    fn different_parts_give_different_keys() {
         let digest = |parts: &[&str]| {
             parts.iter().fold(Digester::default(), |digester, part| digester.with(part)).finish()
         };

@@ -1,4 +1,4 @@
-//! What policies would change, for people.
+//! Formats the preview of a policy change as text.
 
 use super::terminal::{aligned, printable};
 use crate::api::access::PolicyPreview;

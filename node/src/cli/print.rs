@@ -18,7 +18,7 @@ const LINE: Style = AnsiColor::Green.on_default();
 const MATCH: Style = AnsiColor::Red.on_default().bold();
 const DIM: Style = Style::new().dimmed();
 
-/// How results are written.
+/// Output format of results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
     /// Grouped by file under a heading, with line numbers.
@@ -33,37 +33,36 @@ pub enum Form {
     Counts,
 }
 
-/// Which lines of a file are written, and how.
+/// Options that select and format the lines of a file.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Lines {
-    /// Lines above and below a match, where the answer may have more.
+    /// Number of lines to print above and below a match; the answer may contain more.
     pub around: Option<(usize, usize)>,
     /// Changed lines above and below a match in a diff, unless `around` is set.
     pub context: usize,
-    /// Lines with a match at most.
+    /// Maximum number of matching lines per file.
     pub most: Option<u64>,
-    /// Whether files with very many matches are shortened, which is said below them.
+    /// Whether files with many matches are shortened, with a note below them.
     pub is_short: bool,
-    /// Whether only what matches is written, each match on its own line.
+    /// Whether only the matched text is printed, each match on its own line.
     pub only_matching: bool,
     /// Whether a NUL byte follows each path.
     pub null: bool,
 }
 
-/// Lines with a match that are written of a file that is shortened.
+/// Number of matching lines that are printed of a shortened file.
 const SHORT: u64 = 20;
 
-/// Paths that are remembered: 8 bytes each, twice as many while the table grows.
+/// Maximum number of remembered paths. Each takes 8 bytes, or 16 while the table grows.
 const KNOWN_PATHS: usize = 4 << 20;
 
-/// Writes results.
 #[derive(Debug)]
 pub struct Printer<W> {
     out: W,
     form: Form,
     lines: Lines,
     colors: bool,
-    /// Whether escape sequences of others are made harmless: always where a person may look.
+    /// Whether escape sequences in results are neutralised, which is required on a terminal.
     safe: bool,
     printed: bool,
     /// Hashes of paths that were printed alone: a file with several results has one line.
@@ -74,7 +73,6 @@ pub struct Printer<W> {
     commit: String,
 }
 
-/// A line of a chunk.
 struct Line<'a> {
     number: u64,
     /// Bytes, without the line end.
@@ -84,7 +82,6 @@ struct Line<'a> {
 }
 
 impl<W: Write> Printer<W> {
-    /// A printer to `out`, which is a terminal or not.
     pub fn new(out: W, (form, lines): (Form, Lines), colors: bool, terminal: bool) -> Self {
         Self {
             out,
@@ -99,12 +96,12 @@ impl<W: Write> Printer<W> {
         }
     }
 
-    /// Leaves no file short: for an answer of one file.
+    /// Turns shortening off, for an answer with a single file.
     pub fn show_whole_files(&mut self) {
         self.lines.is_short = false;
     }
 
-    /// Writes one result; false if it adds nothing to what a file before has.
+    /// Writes one result. Returns false if its file was printed or counted already.
     pub fn result(&mut self, result: &SearchResult) -> io::Result<bool> {
         let title = self.title(result);
         match self.form {
@@ -138,7 +135,7 @@ impl<W: Write> Printer<W> {
         Ok(true)
     }
 
-    /// Whether the result adds only to a file that is printed already.
+    /// Returns whether the result belongs to a file that is printed already.
     pub fn has(&self, result: &SearchResult) -> bool {
         match self.form {
             Form::Grouped | Form::Plain | Form::Vimgrep => false,
@@ -161,7 +158,6 @@ impl<W: Write> Printer<W> {
         }
     }
 
-    /// Hands back what is written to.
     pub fn finish(mut self) -> io::Result<W> {
         self.end_count()?;
         self.out.flush()?;
@@ -186,13 +182,13 @@ impl<W: Write> Printer<W> {
         }
     }
 
-    /// A path before something else.
+    /// Writes a path as the prefix of a line.
     fn path(&mut self, title: &[u8]) -> io::Result<()> {
         paint(&mut self.out, PATH, self.colors, title)?;
         if self.lines.null { self.out.write_all(b"\0") } else { Ok(()) }
     }
 
-    /// What is known of an issue, a pull request, a wiki page or an account.
+    /// Formats the metadata of an issue, a pull request, a wiki page or an account.
     fn about(&self, result: &SearchResult) -> String {
         let Some(ForgePage { title, state, author, labels, url, .. }) = &result.page else {
             return String::new();
@@ -312,7 +308,7 @@ impl<W: Write> Printer<W> {
         Ok(())
     }
 
-    /// A definition whose lines were not asked for.
+    /// Writes a definition that was requested without its lines.
     fn symbol(&mut self, result: &SearchResult) -> io::Result<()> {
         let Some(symbol) = &result.symbol else { return Ok(()) };
         let line = symbol.range.start.line.to_string();
@@ -355,7 +351,8 @@ impl<W: Write> Printer<W> {
 }
 
 impl Lines {
-    /// Those of a chunk's lines that are written. `left` lines with a match may follow in this file.
+    /// Selects the lines of a chunk to print. `left` is the number of matching lines that this file
+    /// may still print.
     fn of<'a>(self, lines: Vec<Line<'a>>, left: &mut u64) -> Vec<Line<'a>> {
         if self.around.is_none() && self.most.is_none() && !self.only_matching {
             return lines;
@@ -375,7 +372,7 @@ impl Lines {
         for line in matched {
             let last = line.saturating_add(below).min(lines.len() - 1);
             for near in line.saturating_sub(above)..=last {
-                // A match beyond the last one that is written is no context of it.
+                // A match beyond the limit is not printed as context.
                 kept[near] |= !has_match(&lines[near]);
             }
         }
@@ -384,7 +381,7 @@ impl Lines {
 }
 
 impl<'a> Line<'a> {
-    /// Each match as a line of its own; empty ones are none.
+    /// Returns each non-empty match as a line of its own.
     fn matches(self) -> impl Iterator<Item = Line<'a>> {
         let Line { number, text, matched } = self;
         let found = matched.into_iter().filter(|(start, end)| start < end);
@@ -396,18 +393,18 @@ impl<'a> Line<'a> {
     }
 }
 
-/// `:` after a line with a match, `-` after one of context, as grep has it.
+/// Returns `:` for a matching line and `-` for context, as in grep.
 fn separator(line: &Line) -> &'static [u8] {
     if line.matched.is_empty() { b"-" } else { b":" }
 }
 
-/// Bytes of the first so many characters of a text.
+/// Returns the length in bytes of the first `characters` characters.
 fn bytes_before(text: &[u8], characters: usize) -> usize {
     let starts = text.iter().enumerate().filter(|(_, byte)| **byte & 0xc0 != 0x80);
     starts.map(|(at, _)| at).nth(characters).unwrap_or(text.len())
 }
 
-/// The lines of a chunk with what is matched in each. A match over several lines is marked on all.
+/// Splits a chunk into lines with their matches. A match over several lines is marked on each.
 fn lines<'a>(chunk: &Chunk, content: &'a [u8]) -> Vec<Line<'a>> {
     let base = chunk.start.offset;
     let mut offset = 0;
@@ -438,7 +435,6 @@ fn lines<'a>(chunk: &Chunk, content: &'a [u8]) -> Vec<Line<'a>> {
     found
 }
 
-/// Writes facets, one list after another.
 pub fn facets(out: &mut impl Write, facets: &Facets) -> io::Result<()> {
     let lists = [
         ("language", &facets.language),
@@ -456,12 +452,12 @@ pub fn facets(out: &mut impl Write, facets: &Facets) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes how an answer was found.
+/// Writes the query plan and statistics.
 pub fn explain(out: &mut impl Write, explain: &Explain) -> io::Result<()> {
     let block = |text: &str| printable_lines(text).join("\n  ");
     writeln!(out, "query:\n  {}", block(&explain.tree))?;
     writeln!(out, "trigrams:\n  {}", block(&explain.plan))?;
-    // Servers with access control tell the index's numbers to nobody but the administrator.
+    // With access control, only the administrator gets the index's numbers.
     if explain.segments > 0 {
         writeln!(out, "segments:      {}", explain.segments)?;
         writeln!(out, "candidates:    {}", explain.candidates)?;

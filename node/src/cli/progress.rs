@@ -41,7 +41,6 @@ pub fn outcome(repository: &Repository, before: Option<&str>) -> Outcome {
     }
 }
 
-/// The progress display of one repository.
 #[derive(Debug)]
 pub struct ProgressDisplay {
     bar: Option<ProgressBar>,
@@ -60,11 +59,11 @@ impl ProgressDisplay {
 
     pub fn update(&mut self, repository: &Repository) {
         let name = printable(repository.name.as_bytes());
-        let doing = describe(repository);
+        let activity = describe(repository);
         match &self.bar {
-            Some(bar) => draw(bar, &name, &doing, repository.progress.as_ref()),
+            Some(bar) => draw(bar, &name, &activity, repository.progress.as_ref()),
             None => {
-                let line = format!("{name}: {doing}");
+                let line = format!("{name}: {activity}");
                 if line != self.last_line {
                     eprintln!("{line}");
                     self.last_line = line;
@@ -96,7 +95,7 @@ fn describe(repository: &Repository) -> String {
     }
 }
 
-fn draw(bar: &ProgressBar, name: &str, doing: &str, progress: Option<&Progress>) {
+fn draw(bar: &ProgressBar, name: &str, activity: &str, progress: Option<&Progress>) {
     let counted = progress.and_then(|progress| progress.total.map(|total| (progress, total)));
     let template = match counted {
         Some(_) => "{spinner} {msg} [{bar:20}] {percent}%",
@@ -115,5 +114,5 @@ fn draw(bar: &ProgressBar, name: &str, doing: &str, progress: Option<&Progress>)
         .filter(|progress| progress.bytes > 0 && progress.phase != Phase::Listing)
         .map(|progress| format!(" {}", HumanBytes(progress.bytes)))
         .unwrap_or_default();
-    bar.set_message(format!("{name}: {doing}{bytes}"));
+    bar.set_message(format!("{name}: {activity}{bytes}"));
 }

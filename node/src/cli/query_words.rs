@@ -53,7 +53,8 @@ pub fn separate(arguments: Vec<OsString>) -> Result<Vec<OsString>, clap::Error> 
     Ok(flags)
 }
 
-/// A word behind `--`: one with a dash is text and excludes nothing, unless it is a qualifier or a query.
+/// Converts a word after `--`. A leading dash is text, unless the word is a qualifier or a whole
+/// query.
 fn as_text(word: OsString) -> OsString {
     let is_text = |text: &str| {
         let rest = text.strip_prefix('-').unwrap_or_default();
@@ -69,7 +70,7 @@ fn as_text(word: OsString) -> OsString {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    /// Of the query.
+    /// A word of the query.
     Word,
     Flag,
     /// A flag whose value is the next argument.
@@ -108,14 +109,14 @@ fn kind(text: &str, after_word: bool, search: &mut Command) -> Result<Kind, clap
     Ok(if after_word && rest.chars().count() > 1 { Kind::Word } else { Kind::Flag })
 }
 
-/// Whether a flag was added for users of ripgrep.
+/// Returns whether a flag exists for compatibility with ripgrep.
 fn is_of_ripgrep(flag: &Arg) -> bool {
     flag.get_help_heading() == Some(HEADING)
 }
 
-/// What `-l`, `-lC2` or `-n` is; `None` when not every letter is a flag. Values that follow without a space are numbers.
-/// After a word of the query, `-low` goes on excluding `low`, though all of its letters are flags now; `-A2` and `-B2` are
-/// too common to be text.
+/// Classifies a word such as `-l`, `-lC2` or `-n`; returns `None` unless every letter is a flag.
+/// Attached values are numbers. After a word of the query, `-low` still excludes `low`, although
+/// its letters are flags; `-A2` and `-B2` are always flags.
 fn short_flags(letters: &str, after_word: bool, search: &Command) -> Option<Kind> {
     for (at, letter) in letters.char_indices() {
         let flag = search.get_arguments().find(|flag| flag.get_short() == Some(letter))?;

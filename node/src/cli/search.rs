@@ -24,7 +24,6 @@ use crate::api::question::{QUESTION_PREFIX, SearchMode, remove_repeated};
 use crate::api::search::{SearchAnswer, SearchParameters, Skipped};
 use crate::http::search::AnyLanguage;
 
-/// Searches and prints.
 pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
     let mut words = args.query.clone();
     if args.question {
@@ -48,8 +47,8 @@ pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
     }
 }
 
-/// The query and the limit with the smaller of `--limit` and the query's own `count:`. The server takes
-/// `count:` before the size of a page, so the query has to say it.
+/// Applies the smaller of `--limit` and the query's `count:` to both. The query must change too,
+/// because the server prefers `count:` to the page size.
 fn limited(query: String, limit: Option<u64>) -> (String, Option<u64>) {
     let options = ParseOptions::new(&AnyLanguage);
     let (Some(limit), Ok(parsed)) = (limit, parse_query(&query, &options)) else {
@@ -72,7 +71,7 @@ fn limited(query: String, limit: Option<u64>) -> (String, Option<u64>) {
     (replaced.unwrap_or(query), Some(limit))
 }
 
-/// Whether every result is asked for, however many an answer has.
+/// Returns whether all results are requested, on however many pages.
 fn wants_all(query: &str, limit: Option<u64>) -> bool {
     let parsed = parse_query(query, &ParseOptions::new(&AnyLanguage));
     limit.is_none() && parsed.is_ok_and(|parsed| parsed.options.count == Some(Count::All))
@@ -123,7 +122,8 @@ impl Search<'_> {
         SpooledAnswer::read(post(self.client, body).await?)
     }
 
-    /// Prints the answer as it is; with `count:all`, the results of all pages in one.
+    /// Prints the server's JSON. With `count:all`, the results of all pages are joined into one
+    /// answer.
     async fn json(&self, query: &str) -> Result<Exit, CommandError> {
         let mut found = self.ask(query, self.limit, self.args.cursor.clone()).await?;
         let has_results = found.results > 0 || self.is_question && !found.rest.related.is_empty();
@@ -252,7 +252,7 @@ fn ended(has_results: bool, is_cut_short: bool) -> Exit {
     Exit::found(has_results)
 }
 
-/// Whether a shard did not answer, or the search ended before it had looked at everything.
+/// Returns whether a shard did not answer, or the search ended early.
 fn is_cut_short(answer: &SearchAnswer) -> bool {
     let reasons = [
         SkipReason::ShardRestoring,
@@ -308,7 +308,7 @@ fn about(
 fn notices(answer: &SearchAnswer) {
     for (index, alert) in answer.alerts.iter().enumerate() {
         eprintln!("note: {}", printable(alert.message.as_bytes()));
-        // Where one rewrite is for several alerts, it follows the last.
+        // A rewrite that several alerts share is printed after the last of them.
         let later = &answer.alerts[index + 1..];
         if let Some(rewrite) = &alert.rewrite
             && answer.corrected.is_none()
@@ -325,7 +325,7 @@ fn notices(answer: &SearchAnswer) {
     }
 }
 
-/// One entry of `skipped` as a line.
+/// Formats an entry of `skipped` as a line.
 pub fn skipped_line(skipped: &Skipped) -> String {
     let Skipped { message, items, .. } = skipped;
     let shards: Option<Vec<&str>> = items.iter().map(|item| item.strip_prefix("shard ")).collect();
@@ -333,7 +333,7 @@ pub fn skipped_line(skipped: &Skipped) -> String {
         Some([]) => format!("incomplete: {message}"),
         Some(shards) => {
             let name = if shards.len() == 1 { "shard" } else { "shards" };
-            // The answer as JSON has the whole reason.
+            // Only the JSON output has the full reason.
             let reason = message.split(": ").next().unwrap_or_default();
             format!("not searched: {name} {} ({reason})", shards.join(", "))
         }
@@ -359,7 +359,7 @@ async fn others(client: &Client, query: &str, is_empty: bool) {
             ..SearchParameters::default()
         };
         let answer = client.post_bytes(&["api", "v1", "search"], &parameters).await;
-        // Not every query is one for them, and not every server has them.
+        // Errors are ignored: the query may not apply to these types, or the server may lack them.
         let answer = answer.ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let Some(SearchAnswer { stats, .. }) = answer else { continue };
         let count = stats.document_count;

@@ -1,4 +1,5 @@
-//! Answers of searches, read a result at a time: those of `count:all` may be larger than memory.
+//! Reads the answer of a search one result at a time, because with `count:all` it may be larger
+//! than memory.
 
 use std::fmt;
 use std::io::{self, BufReader, Seek, Write};
@@ -17,14 +18,14 @@ use crate::api::search::SearchAnswer;
 #[derive(Debug)]
 pub struct SpooledAnswer {
     body: SpooledTempFile,
-    /// All of it but the results.
+    /// All fields except the results.
     pub rest: SearchAnswer,
     /// Number of results.
     pub results: u64,
 }
 
 impl SpooledAnswer {
-    /// Reads what stands beside the results.
+    /// Reads all fields except the results.
     pub fn read(mut body: SpooledTempFile) -> Result<Self, CommandError> {
         let mut results = 0;
         let count = |_: IgnoredAny| {
@@ -35,7 +36,7 @@ impl SpooledAnswer {
         Ok(Self { body, rest, results })
     }
 
-    /// Hands over one result after another.
+    /// Calls a function with each result.
     pub fn each<T: DeserializeOwned>(
         &mut self,
         take: impl FnMut(T) -> Result<(), CommandError>,
@@ -43,7 +44,7 @@ impl SpooledAnswer {
         parse(&mut self.body, take).map(drop)
     }
 
-    /// Writes the answer as it came.
+    /// Writes the answer unchanged.
     pub fn write_to(&mut self, out: &mut impl Write) -> io::Result<()> {
         self.body.rewind()?;
         io::copy(&mut self.body, out).map(drop)
@@ -74,7 +75,7 @@ fn parse<T: DeserializeOwned>(
     }
 }
 
-/// The members of an answer, of which the results are handed over; false ends it.
+/// A visitor that passes each result of an answer to a function, until that returns false.
 struct Members<'a, T>(&'a mut dyn FnMut(T) -> bool);
 
 impl<'de, T: Deserialize<'de>> DeserializeSeed<'de> for Members<'_, T> {

@@ -115,20 +115,20 @@ impl NodeCertificates {
 
 /// Reloads changed files until the node has ended.
 pub async fn follow(certificates: Weak<NodeCertificates>, peers: Weak<Peers>, config: Config) {
-    let mut told = String::new();
+    let mut last_error = String::new();
     loop {
         sleep(CHECK_EVERY).await;
         let (Some(certificates), Some(peers)) = (certificates.upgrade(), peers.upgrade()) else {
             return;
         };
         match certificates.refresh(start::tls(&config), &peers) {
-            Ok(()) => told.clear(),
-            Err(error) if error != told => {
+            Ok(()) => last_error.clear(),
+            Err(error) if error != last_error => {
                 tracing::error!(
                     error,
                     "cannot use the new certificate for calls between nodes; the old one stays in use"
                 );
-                told = error;
+                last_error = error;
             }
             Err(_) => {}
         }

@@ -52,8 +52,8 @@ fn count(before: &ShardMap, now: &ShardMap, metrics: &ClusterMetrics) {
         };
         metrics.owners_changed(changes);
         if let Some(to) = was.moving_to.as_ref().filter(|_| shard.moving_to != was.moving_to) {
-            let is_there = shard.owner.as_ref() == Some(to);
-            metrics.move_ended(if is_there { "done" } else { "given-up" });
+            let is_owner = shard.owner.as_ref() == Some(to);
+            metrics.move_ended(if is_owner { "done" } else { "given-up" });
         }
     }
 }

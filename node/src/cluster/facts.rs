@@ -90,12 +90,12 @@ impl Cluster {
 
     /// Returns the progress of shards that are being restored to this disk.
     fn restoring(&self, held: &[ShardStatus]) -> BTreeMap<ShardId, RestoreProgress> {
-        let doing = self.supervisor.status().doing;
+        let active = self.supervisor.status().doing;
         let restoring = held.iter().filter_map(|held| {
             let ShardState::Restoring { done, total } = held.state else { return None };
             let shard = ShardId(held.shard);
             // This fails if the clock was set back.
-            let elapsed = doing.get(&shard).and_then(|doing| doing.since.elapsed().ok());
+            let elapsed = active.get(&shard).and_then(|active| active.since.elapsed().ok());
             let elapsed_ms = elapsed.map_or(0, |elapsed| elapsed.as_millis());
             let elapsed_ms = u64::try_from(elapsed_ms).unwrap_or(u64::MAX);
             Some((shard, RestoreProgress { done, total, elapsed_ms }))

@@ -41,7 +41,7 @@ fn source(source: ShardSource) -> &'static str {
 #[async_trait]
 impl ShardHost for Host {
     async fn activate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
-        let begun = Instant::now();
+        let started = Instant::now();
         let quiet = Arc::new(|_, _| {});
         let activated = self.manager.activate_shard(shard.0, epoch.0, quiet).await;
         match activated {
@@ -50,7 +50,7 @@ impl ShardHost for Host {
                 // counted only once.
                 if !activated.awaits_catalog || activated.bytes > 0 {
                     let source = source(activated.source);
-                    self.metrics.restored(source, activated.bytes, begun.elapsed());
+                    self.metrics.restored(source, activated.bytes, started.elapsed());
                 }
                 match activated.awaits_catalog {
                     true => Err(HostError::Waits("for the database to answer".to_owned())),

@@ -181,7 +181,7 @@ impl Opening {
             ),
             busy: Busy::default(),
             unreachable: Unreachable::default(),
-            patience: Duration::from_millis(config.peer_timeout_ms),
+            peer_timeout: Duration::from_millis(config.peer_timeout_ms),
         });
         Ok((cluster, Calls { listener: self.listener, certificates }))
     }

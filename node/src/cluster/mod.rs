@@ -172,7 +172,7 @@ pub struct Cluster {
     hedging: Hedging,
     busy: Busy,
     unreachable: Unreachable,
-    patience: Duration,
+    peer_timeout: Duration,
 }
 
 /// The listener for calls of other nodes, before it is served.
@@ -237,7 +237,7 @@ impl Cluster {
 
     /// Returns how long a call to another node may go without any response.
     pub fn peer_timeout(&self) -> Duration {
-        self.patience
+        self.peer_timeout
     }
 
     /// Returns the handler of the cluster's internal calls.
@@ -285,8 +285,8 @@ impl Cluster {
     /// Returns whether the shard map names other nodes, and none of them gossips.
     fn is_cut_off(&self) -> bool {
         let is_other = |name: &NodeName| *name != self.name;
-        let hears = |peer: &Peer| is_other(&peer.name) && !peer.gone();
-        self.map().members().keys().any(is_other) && !self.peers().values().any(hears)
+        let is_present = |peer: &Peer| is_other(&peer.name) && !peer.gone();
+        self.map().members().keys().any(is_other) && !self.peers().values().any(is_present)
     }
 
     /// Returns a warning about search results if no other node gossips.

@@ -316,9 +316,9 @@ impl RunningNodes {
         };
         let membership = Membership::start(gossip, facts).await.map_err(StartError::from)?;
         tokio::time::sleep(GOSSIP_TIME).await;
-        let heard_of = membership.peers().borrow().clone();
+        let gossiped = membership.peers().borrow().clone();
         drop(membership);
-        let others = heard_of.iter().filter(|(other, peer)| *other != name && !peer.gone());
+        let others = gossiped.iter().filter(|(other, peer)| *other != name && !peer.gone());
         let asked = others.map(async |(other, peer)| {
             let node = RaftNode { name: other.clone(), address: peer.facts.grpc.clone() };
             let answered = query_node(&peers, &node, RaftId(peer.facts.raft_id)).await;
@@ -333,10 +333,10 @@ impl RunningNodes {
             return Err(RecoverError::Works { leader: leader.clone() });
         }
         let Some(remains) = remains else { return Ok(()) };
-        let is_there = |id: &RaftId| {
+        let is_present = |id: &RaftId| {
             *id == remains.raft_id || self.answered.values().any(|node| node.raft_id == *id)
         };
-        let reachable = remains.voters.iter().filter(|(id, _)| is_there(id));
+        let reachable = remains.voters.iter().filter(|(id, _)| is_present(id));
         let names: Vec<&str> = reachable.map(|(_, node)| node.name.as_str()).collect();
         let (reachable, voters) = (names.len(), remains.voters.len());
         if reachable * 2 > voters {

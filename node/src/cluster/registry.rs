@@ -19,16 +19,16 @@ impl Cluster {
     /// Updates this node's row regularly; the leader also updates the rows of dead nodes. While
     /// draining, [`Self::register`] writes the row instead.
     pub(super) async fn run_registration(&self) {
-        let mut is_told = false;
+        let mut is_logged = false;
         loop {
             if self.is_draining() {
                 return std::future::pending().await;
             }
             let written = self.write_rows().await;
-            if let (Err(error), false) = (&written, is_told) {
+            if let (Err(error), false) = (&written, is_logged) {
                 tracing::warn!(%error, "cannot update this node's row in the database");
             }
-            is_told = written.is_err();
+            is_logged = written.is_err();
             tokio::time::sleep(WRITE_EVERY).await;
         }
     }
@@ -46,10 +46,10 @@ impl Cluster {
         let map = self.map();
         let members: BTreeSet<&str> = map.members().keys().map(|name| name.as_str()).collect();
         for row in catalog.nodes().await? {
-            let is_heard =
+            let is_alive =
                 peers.iter().any(|(name, peer)| name.as_str() == row.shard_id && peer.alive());
             if !members.contains(row.shard_id.as_str())
-                && !is_heard
+                && !is_alive
                 && row.status != NodeStatus::Active.as_str()
             {
                 catalog.forget_node(&row.shard_id).await?;

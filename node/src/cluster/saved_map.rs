@@ -110,9 +110,9 @@ mod tests {
             write(folder.path(), &other).unwrap();
             refused(0, "another cluster");
         }
-        let anew = map.recreated(2, &BTreeMap::new());
-        write(folder.path(), &anew).unwrap();
-        assert_eq!(read(folder.path(), &claim, 2).unwrap(), anew);
+        let recreated = map.recreated(2, &BTreeMap::new());
+        write(folder.path(), &recreated).unwrap();
+        assert_eq!(read(folder.path(), &claim, 2).unwrap(), recreated);
         refused(0, "cluster recover");
         std::fs::write(path(folder.path()), b"\x01{").unwrap();
         refused(0, "damaged");

@@ -260,8 +260,8 @@ pub async fn claim(
         Some(known) => {
             // An unavailable cold storage must not prevent a start.
             match cold.read_claim().await {
-                Ok(Some(there)) => {
-                    same_cluster(&known.claim, &there)?;
+                Ok(Some(stored)) => {
+                    same_cluster(&known.claim, &stored)?;
                     check_conditions(cold).await?;
                 }
                 // The bucket is new or was emptied. Claim it before another cluster does.
@@ -315,12 +315,12 @@ pub async fn known_cluster(
     config: &Config,
 ) -> Result<Option<ClusterClaim>, StartError> {
     fs::create_dir_all(folder).map_err(file_error(folder))?;
-    let Some(there) = cold.read_claim().await? else { return Ok(None) };
+    let Some(stored) = cold.read_claim().await? else { return Ok(None) };
     if let Some(known) = SavedIdentity::read(folder)? {
-        same_cluster(&known.claim, &there)?;
+        same_cluster(&known.claim, &stored)?;
     }
-    same_shards(&there, config)?;
-    Ok(Some(there))
+    same_shards(&stored, config)?;
+    Ok(Some(stored))
 }
 
 pub(super) fn same_cluster(disk: &ClusterClaim, cold: &ClusterClaim) -> Result<(), StartError> {

@@ -345,27 +345,28 @@ impl StatusInputs {
         let (from, to) = (shard.owner.clone()?, shard.moving_to.clone()?);
         let id = ShardId(shard.shard);
         let is_copied = self.map.shard(id).is_some_and(|shard| shard.copied);
-        let told = to.parse::<NodeName>().ok().and_then(|to| self.peers.get(&to));
-        let told = told.and_then(|peer| peer.facts.restores.get(&id)).copied().unwrap_or_default();
+        let target = to.parse::<NodeName>().ok().and_then(|to| self.peers.get(&to));
+        let progress =
+            target.and_then(|peer| peer.facts.restores.get(&id)).copied().unwrap_or_default();
         Some(Move {
             shard: shard.shard,
             from,
             to,
             bytes: shard.bytes,
-            bytes_done: if is_copied { shard.bytes } else { told.done },
-            remaining_ms: if is_copied { Some(0) } else { told.remaining_ms() },
+            bytes_done: if is_copied { shard.bytes } else { progress.done },
+            remaining_ms: if is_copied { Some(0) } else { progress.remaining_ms() },
         })
     }
 
     fn restores(&self) -> Vec<Restore> {
         let present = self.peers.iter().filter(|(_, peer)| !peer.gone());
         let restores = present.flat_map(|(name, peer)| {
-            peer.facts.restores.iter().map(|(shard, told)| Restore {
+            peer.facts.restores.iter().map(|(shard, progress)| Restore {
                 shard: shard.0,
                 node: name.to_string(),
-                bytes_done: told.done,
-                bytes_total: told.total,
-                remaining_ms: told.remaining_ms(),
+                bytes_done: progress.done,
+                bytes_total: progress.total,
+                remaining_ms: progress.remaining_ms(),
             })
         });
         restores.collect()
@@ -474,11 +475,11 @@ impl Cluster {
     }
 
     fn cold_storage_warning(&self) -> Option<String> {
-        let trouble = self.cold.ongoing_failure()?;
-        let (verb, seconds) = (trouble.action.verb(), trouble.lasts.as_secs());
+        let failure = self.cold.ongoing_failure()?;
+        let (verb, seconds) = (failure.action.verb(), failure.lasts.as_secs());
         Some(format!(
             "cold storage fails {} in {verb}, for {seconds} s: {}",
-            self.name, trouble.reason
+            self.name, failure.reason
         ))
     }
 }

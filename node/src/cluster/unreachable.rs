@@ -43,8 +43,8 @@ impl Cluster {
         loop {
             tokio::time::sleep(CALL_EVERY).await;
             let peers = self.peers();
-            let is_there = |name: &NodeName| peers.get(name).is_some_and(|peer| peer.alive());
-            self.unreachable.0.lock().retain(|name, _| is_there(name));
+            let is_present = |name: &NodeName| peers.get(name).is_some_and(|peer| peer.alive());
+            self.unreachable.0.lock().retain(|name, _| is_present(name));
             let others = || {
                 let alive = peers.iter().filter(|(name, peer)| **name != self.name && peer.alive());
                 alive.map(|(name, peer)| RaftNode {
@@ -72,11 +72,11 @@ impl Cluster {
     pub(super) fn unreachable(&self) -> Vec<(NodeName, String)> {
         let peers = self.peers();
         let failed = self.unreachable.0.lock();
-        let told = failed.iter().filter(|(name, (failures, _))| {
-            let is_there =
+        let reported = failed.iter().filter(|(name, (failures, _))| {
+            let is_present =
                 peers.get(*name).is_some_and(|peer| peer.alive() && !peer.facts.draining);
-            *failures >= FAILURES && is_there
+            *failures >= FAILURES && is_present
         });
-        told.map(|(name, (_, why))| (name.clone(), why.clone())).collect()
+        reported.map(|(name, (_, why))| (name.clone(), why.clone())).collect()
     }
 }

@@ -34,7 +34,6 @@ pub struct StoredResult {
     within: u64,
 }
 
-/// A decoded page.
 pub struct DecodedPage {
     pub begin: String,
     pub in_parts: Vec<Ranked>,

@@ -67,7 +67,7 @@ impl<'a> Recorder<'a> {
             let found = found.values();
             page.found = found.map(|one| (one.tenant.clone(), one.whole().0.as_u128())).collect();
             page.end(response, has_paused);
-            computation.share(page, is_lasting(response));
+            computation.share(page, is_cacheable(response));
         }
         let held = std::mem::take(held);
         drop(recorded);
@@ -154,8 +154,8 @@ impl Recorded<'_> {
 
 /// Returns whether the same search of the same snapshots would have the same response later. That
 /// can also be true for an incomplete one.
-fn is_lasting(response: &SearchResponse) -> bool {
-    let is_lasting = |skipped: &Skipped| match skipped.reason {
+fn is_cacheable(response: &SearchResponse) -> bool {
+    let is_cacheable = |skipped: &Skipped| match skipped.reason {
         SkipReason::RevisionNotIndexed
         | SkipReason::FileNotIndexed
         | SkipReason::RepositoryNotIndexed => true,
@@ -165,5 +165,5 @@ fn is_lasting(response: &SearchResponse) -> bool {
         | SkipReason::MatchLimit
         | SkipReason::IndexStale => false,
     };
-    !response.pinned.is_empty() && response.skipped.iter().all(is_lasting)
+    !response.pinned.is_empty() && response.skipped.iter().all(is_cacheable)
 }

@@ -19,19 +19,19 @@ const PAGE: u32 = 500;
 impl Forges {
     /// Applies changes until the node stops.
     pub(super) async fn follow(&self) {
-        let mut told = String::new();
+        let mut last_error = String::new();
         loop {
             match self.follow_all().await {
-                Ok(()) => told.clear(),
+                Ok(()) => last_error.clear(),
                 Err(error) => {
                     let error = error.to_string();
-                    if error != told {
+                    if error != last_error {
                         tracing::warn!(%error, "cannot follow a forge; it is tried again");
-                        told = error;
+                        last_error = error;
                     }
                 }
             }
-            if !self.wait_unless_stopped(POLL_INTERVAL, &self.told).await {
+            if !self.wait_unless_stopped(POLL_INTERVAL, &self.changed).await {
                 return;
             }
         }
@@ -101,10 +101,10 @@ impl Forges {
     async fn follow_issues(
         &self,
         pending: &PendingRepository,
-        is_there: bool,
+        exists: bool,
     ) -> Result<(), ManagerError> {
         let wanted: ConnectionFilter = serde_json::from_str(&pending.filter).unwrap_or_default();
-        let is_wanted = is_there && wanted.issues;
+        let is_wanted = exists && wanted.issues;
         let catalog = self.manager.catalog();
         let caller = caller_of(&collection(&pending.tenant, ISSUES));
         let operations = self.manager.for_caller(&caller);
@@ -191,14 +191,14 @@ impl Forges {
 }
 
 fn facts(pending: &PendingRepository) -> ForgeFacts {
-    let told = &pending.connected;
+    let connected = &pending.connected;
     ForgeFacts {
-        name: told.name.clone(),
-        url: told.url.clone(),
-        public: told.public,
-        fork: told.fork,
-        archived: told.archived,
-        topics: told.topics.clone(),
-        description: told.description.clone(),
+        name: connected.name.clone(),
+        url: connected.url.clone(),
+        public: connected.public,
+        fork: connected.fork,
+        archived: connected.archived,
+        topics: connected.topics.clone(),
+        description: connected.description.clone(),
     }
 }

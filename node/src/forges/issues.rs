@@ -87,7 +87,7 @@ impl std::fmt::Debug for Issues {
 
 impl Issues {
     pub fn set(&self, forges: &Arc<Forges>) {
-        // This fails only at a second call, and there is none.
+        // This could only fail at a second call, which never happens.
         let _ = self.0.set((Arc::downgrade(forges), Handle::current()));
     }
 }
@@ -166,8 +166,8 @@ impl IssueSource {
         let failed = |detail| failure(&connection.url, detail);
         let forge = forges.open_connection(&connection).await;
         let forge = forge.map_err(|error| failed(error.to_string()))?;
-        let told = forge.repository(id).await.map_err(|error| failed(error.to_string()))?;
-        let repository = told.ok_or_else(gone)?;
+        let found = forge.repository(id).await.map_err(|error| failed(error.to_string()))?;
+        let repository = found.ok_or_else(gone)?;
         let has_new_accounts = AtomicBool::new(false);
         Ok(Self { connection: connection.id, forges, forge, repository, runtime, has_new_accounts })
     }
@@ -236,10 +236,10 @@ impl IssueSource {
             }
             if key == NAMES {
                 cursor.names_at = 0;
-            } else if let Some(told) = self.one(key).await? {
-                let comments = self.comments(&told).await?;
-                into.put(document(&told, &comments));
-                self.record_accounts(&logins(&told, &comments), now()).await?;
+            } else if let Some(ticket) = self.one(key).await? {
+                let comments = self.comments(&ticket).await?;
+                into.put(document(&ticket, &comments));
+                self.record_accounts(&logins(&ticket, &comments), now()).await?;
             } else {
                 // It was deleted or transferred, or has become confidential.
                 self.remove(key, into)?;
@@ -334,30 +334,30 @@ impl IssueSource {
         let page = self.tickets()?.page(&self.repository, since, next).await;
         let page = page.map_err(|error| self.failed(&error))?;
         let begun = begun.unwrap_or_else(|| (page.at - SETTLES_IN).unix_timestamp());
-        let comments = page.tickets.iter().map(|told| self.comments(told));
+        let comments = page.tickets.iter().map(|ticket| self.comments(ticket));
         let mut comments = stream::iter(comments).buffered(AT_ONCE);
         let mut taking_part = BTreeSet::new();
-        for told in &page.tickets {
+        for ticket in &page.tickets {
             let Some(comments) = comments.next().await else { break };
             if into.is_stopped() {
                 return Err(ManagerError::ShuttingDown);
             }
             let comments = comments?;
-            taking_part.extend(logins(told, &comments));
-            let document = document(told, &comments);
-            let state = (told.updated_at.unix_timestamp(), digest(&document));
-            if cursor.seen.get(&told.key) != Some(&state) {
+            taking_part.extend(logins(ticket, &comments));
+            let document = document(ticket, &comments);
+            let state = (ticket.updated_at.unix_timestamp(), digest(&document));
+            if cursor.seen.get(&ticket.key) != Some(&state) {
                 into.put(document);
             }
             if state.0 >= begun {
-                cursor.seen.insert(told.key, state);
+                cursor.seen.insert(ticket.key, state);
             }
-            let (before, highest) = match told.is_pull {
+            let (before, highest) = match ticket.is_pull {
                 true => (last_pull, cursor.last_pull.get_or_insert(last_pull)),
                 false => (last, &mut cursor.last),
             };
-            cursor.new += u64::from(told.key > before);
-            *highest = told.key.max(*highest);
+            cursor.new += u64::from(ticket.key > before);
+            *highest = ticket.key.max(*highest);
         }
         self.record_accounts(&taking_part, begun).await?;
         let is_last = page.next.is_none();
@@ -369,11 +369,11 @@ impl IssueSource {
         Ok(is_last)
     }
 
-    async fn comments(&self, told: &ForgeTicket) -> Result<Vec<Comment>, ManagerError> {
-        match told.comments {
+    async fn comments(&self, ticket: &ForgeTicket) -> Result<Vec<Comment>, ManagerError> {
+        match ticket.comments {
             0 => Ok(Vec::new()),
             _ => {
-                let comments = self.tickets()?.comments(&self.repository, told).await;
+                let comments = self.tickets()?.comments(&self.repository, ticket).await;
                 comments.map_err(|error| self.failed(&error))
             }
         }
@@ -410,17 +410,17 @@ impl IssueSource {
     }
 
     async fn is_other_than(&self, cursor: &Cursor) -> Result<bool, ManagerError> {
-        let goes_on = cursor.unfinished.is_some() || cursor.inventory.is_in_progress();
-        if goes_on || cursor.since.is_none() || cursor.wants_names() {
+        let is_unfinished = cursor.unfinished.is_some() || cursor.inventory.is_in_progress();
+        if is_unfinished || cursor.since.is_none() || cursor.wants_names() {
             return Ok(true);
         }
-        let told = self.run_query().await?;
-        if told.iter().any(|(key, message)| cursor.told.get(key) != Some(message)) {
+        let notified = self.run_query().await?;
+        if notified.iter().any(|(key, message)| cursor.told.get(key) != Some(message)) {
             return Ok(true);
         }
-        let is_known = |told: &ForgeTicket| {
-            let seen = cursor.seen.get(&told.key);
-            seen.is_some_and(|(changed, _)| *changed == told.updated_at.unix_timestamp())
+        let is_known = |ticket: &ForgeTicket| {
+            let seen = cursor.seen.get(&ticket.key);
+            seen.is_some_and(|(changed, _)| *changed == ticket.updated_at.unix_timestamp())
         };
         let (since, mut next) = (cursor.since.as_deref(), None);
         loop {
@@ -469,40 +469,40 @@ fn author(path: &str) -> Option<String> {
 }
 
 /// Returns the participants in an issue, in lower case.
-fn logins(told: &ForgeTicket, comments: &[Comment]) -> BTreeSet<String> {
-    let all = comments.iter().map(|comment| &comment.author).chain([&told.author]);
+fn logins(ticket: &ForgeTicket, comments: &[Comment]) -> BTreeSet<String> {
+    let all = comments.iter().map(|comment| &comment.author).chain([&ticket.author]);
     all.filter(|login| !login.is_empty()).map(|login| login.to_lowercase()).collect()
 }
 
 /// Creates the document. Its text has the title and number in the first line, then everything that
 /// people wrote.
-fn document(told: &ForgeTicket, comments: &[Comment]) -> Document {
-    let kind = if told.is_pull { TicketKind::PullRequest } else { TicketKind::Issue };
+fn document(source: &ForgeTicket, comments: &[Comment]) -> Document {
+    let kind = if source.is_pull { TicketKind::PullRequest } else { TicketKind::Issue };
     let ticket = Ticket {
         kind,
-        number: Some(told.number),
-        title: told.title.clone(),
-        state: told.state.clone(),
-        author: told.author.clone(),
-        labels: told.labels.clone(),
-        milestone: told.milestone.clone(),
-        url: told.link.clone(),
-        created_at: Some(told.created_at.unix_timestamp()),
-        updated_at: told.updated_at.unix_timestamp(),
+        number: Some(source.number),
+        title: source.title.clone(),
+        state: source.state.clone(),
+        author: source.author.clone(),
+        labels: source.labels.clone(),
+        milestone: source.milestone.clone(),
+        url: source.link.clone(),
+        created_at: Some(source.created_at.unix_timestamp()),
+        updated_at: source.updated_at.unix_timestamp(),
         shown_with: None,
     };
-    let title = told.title.replace(['\n', '\r'], " ");
-    let mut text = format!("{title} #{}\n\n{}\n", told.number, told.body.replace("\r\n", "\n"));
+    let title = source.title.replace(['\n', '\r'], " ");
+    let mut text = format!("{title} #{}\n\n{}\n", source.number, source.body.replace("\r\n", "\n"));
     for Comment { author, created_at, body } in comments {
         let body = body.replace("\r\n", "\n");
         text.push_str(&format!("\n{author}, {}:\n{body}\n", created_at.date()));
     }
     Document {
         branch: kind.branch(),
-        folder: Ticket::folder(told.number),
+        folder: Ticket::folder(source.number),
         name: ticket.name(),
         text: DocumentText::New(text),
-        author: told.author.clone(),
-        changed_at: told.updated_at.unix_timestamp(),
+        author: source.author.clone(),
+        changed_at: source.updated_at.unix_timestamp(),
     }
 }

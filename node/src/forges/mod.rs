@@ -57,7 +57,7 @@ pub struct Forges {
     /// Wakes the task that queries forges.
     asked: Notify,
     /// Wakes the task that updates repositories.
-    told: Notify,
+    changed: Notify,
     stop: CancellationToken,
 }
 
@@ -80,7 +80,7 @@ impl Forges {
             answers: ResponseCache::default(),
             readers: Mutex::default(),
             asked: Notify::new(),
-            told: Notify::new(),
+            changed: Notify::new(),
             stop,
         }
     }

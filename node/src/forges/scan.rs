@@ -109,7 +109,7 @@ impl Forges {
         let login = match found.map_err(ManagerError::from)?.map(|login| login.secret) {
             Some(LoginSecret::Basic { user, password }) => Some(Login { user, password }),
             Some(LoginSecret::Withheld { reason }) => return Err(ScanError::Withheld(reason)),
-            // SSH keys are of no use for HTTPS.
+            // SSH keys do not work with HTTPS.
             Some(LoginSecret::SshKey { .. }) | None => None,
         };
         Ok(ClientOptions { login, public_only: self.public_only, answers: None })
@@ -141,8 +141,8 @@ impl Forges {
             }
             tokio::select! {
                 Some(()) = looking.next(), if !looking.is_empty() => {}
-                goes_on = self.wait_unless_stopped(POLL_INTERVAL, &self.asked) => {
-                    if !goes_on {
+                is_running = self.wait_unless_stopped(POLL_INTERVAL, &self.asked) => {
+                    if !is_running {
                         return;
                     }
                 }
@@ -166,11 +166,11 @@ impl Forges {
             Err(ScanError::Forge(ForgeError::Limited { wait, .. })) => *wait,
             Err(_) => RETRIES.0.saturating_mul(1 << connection.attempts.min(16)).min(RETRIES.1),
         };
-        let told = outcome.err().map(|error| (error.code(), error.to_string()));
-        if let Some((code, error)) = &told {
+        let error_parts = outcome.err().map(|error| (error.code(), error.to_string()));
+        if let Some((code, error)) = &error_parts {
             tracing::warn!(url = connection.url, code, error, "cannot scan a forge");
         }
-        let failure = told.as_ref().map(|(code, error)| (*code, error.as_str()));
+        let failure = error_parts.as_ref().map(|(code, error)| (*code, error.as_str()));
         let catalog = self.manager.catalog();
         if let Err(error) = catalog.record_poll(connection.id, failure, after(next)).await {
             tracing::warn!(%error, "cannot store the result of a forge's scan");
@@ -191,7 +191,7 @@ impl Forges {
         let catalog = self.manager.catalog();
         let restrictions = catalog.restrictions(&connection.tenant).await;
         let restrictions = restrictions.map_err(ManagerError::from)?;
-        let told = Scan::new(self, connection, &*forge, (filter, restrictions));
+        let scan = Scan::new(self, connection, &*forge, (filter, restrictions));
         let mut known = catalog.connected(connection.id).await.map_err(ManagerError::from)?;
         let before = MissingRepositories::count(&known);
         let (mut next, mut held_since) = (None, Instant::now());
@@ -199,11 +199,11 @@ impl Forges {
             let page = forge.page(next.as_deref()).await?;
             let mut all = Vec::new();
             for listed in page.repositories {
-                let word = told.of(listed).await.map_err(|error| told.of_forge(error))?;
-                all.push((known.remove(&word.now.forge_id), word));
+                let status = scan.of(listed).await.map_err(|error| scan.of_forge(error))?;
+                all.push((known.remove(&status.now.forge_id), status));
                 self.extend_lease(connection, &mut held_since).await?;
             }
-            self.store_changes(&told, all).await?;
+            self.store_changes(&scan, all).await?;
             next = page.next;
             if next.is_none() {
                 break;
@@ -214,14 +214,14 @@ impl Forges {
         let mut missing = MissingRepositories::new(connection, before);
         for known in known.into_values().filter(MissingRepositories::is_due).take(MAX_CONFIRMED) {
             let id = known.connected.forge_id.clone();
-            let confirmed = told.confirm(&address, Some(&known), &id).await;
-            match confirmed.map_err(|error| told.of_forge(error))? {
-                Some(word) => self.store_changes(&told, vec![(Some(known), word)]).await?,
+            let confirmed = scan.confirm(&address, Some(&known), &id).await;
+            match confirmed.map_err(|error| scan.of_forge(error))? {
+                Some(status) => self.store_changes(&scan, vec![(Some(known), status)]).await?,
                 None => missing.push(known),
             }
             self.extend_lease(connection, &mut held_since).await?;
         }
-        self.store_changes(&told, missing.into_statuses()).await?;
+        self.store_changes(&scan, missing.into_statuses()).await?;
         Ok(())
     }
 
@@ -249,26 +249,26 @@ impl Forges {
         let filter = Filter::new(&wanted).map_err(|glob| ScanError::Glob(glob.to_owned()))?;
         let restrictions = catalog.restrictions(&connection.tenant).await;
         let restrictions = restrictions.map_err(ManagerError::from)?;
-        let told = Scan::new(self, &connection, &*forge, (filter, restrictions));
+        let scan = Scan::new(self, &connection, &*forge, (filter, restrictions));
         let known = catalog.connected(id).await.map_err(ManagerError::from)?.remove(forge_id);
-        let word = match told.confirm(&address, known.as_ref(), forge_id).await? {
-            Some(word) => word,
+        let status = match scan.confirm(&address, known.as_ref(), forge_id).await? {
+            Some(status) => status,
             None => match &known {
                 Some(known) => RepositoryStatus::gone(&connection, &known.connected),
                 None => return Ok(()),
             },
         };
-        Ok(self.store_changes(&told, vec![(known, word)]).await?)
+        Ok(self.store_changes(&scan, vec![(known, status)]).await?)
     }
 
     /// Stores changes, and schedules a fetch of repositories with new commits. Unchanged entries
     /// are not written.
     async fn store_changes(
         &self,
-        told: &Scan<'_>,
-        words: Vec<(Option<TrackedRepository>, RepositoryStatus)>,
+        scan: &Scan<'_>,
+        statuses: Vec<(Option<TrackedRepository>, RepositoryStatus)>,
     ) -> Result<(), ManagerError> {
-        let (connection, catalog) = (told.connection, self.manager.catalog());
+        let (connection, catalog) = (scan.connection, self.manager.catalog());
         let wanted = filter_of(connection);
         // The repository may have been added before the connection included issues.
         let has_its_issues = |known: &TrackedRepository, now: &ForgeRepository| {
@@ -279,13 +279,13 @@ impl Forges {
         };
         let (mut changed, mut same) = (Vec::new(), Vec::new());
         let (mut problems, mut shown) = (Vec::new(), Vec::new());
-        for (known, RepositoryStatus { now, problem, is_shown }) in words {
+        for (known, RepositoryStatus { now, problem, is_shown }) in statuses {
             if known.as_ref().and_then(|known| known.problem.as_ref()) != problem.as_ref() {
                 problems.push((now.forge_id.clone(), problem));
             }
             let was_restricted =
                 known.as_ref().is_some_and(|known| known.connected.readers.is_some());
-            if is_shown && (was_restricted || told.restrictions.covers(&now)) {
+            if is_shown && (was_restricted || scan.restrictions.covers(&now)) {
                 shown.push(now.clone());
             }
             match known {
@@ -317,7 +317,7 @@ impl Forges {
         if !problems.is_empty() {
             catalog.record_problems(connection.id, &problems).await?;
         }
-        self.told.notify_one();
+        self.changed.notify_one();
         Ok(())
     }
 
@@ -454,25 +454,25 @@ impl<'a> Scan<'a> {
         known: Option<&TrackedRepository>,
         forge_id: &str,
     ) -> Result<Option<RepositoryStatus>, ForgeError> {
-        let mut word = match (self.forge.repository(forge_id).await, known) {
+        let mut status = match (self.forge.repository(forge_id).await, known) {
             (Ok(found), _) => {
                 self.is_silent.store(false, Ordering::Relaxed);
                 let Some(listed) = found else { return Ok(None) };
                 self.of(listed).await?
             }
             (Err(error), Some(known)) if self.is_about_one(&error) => {
-                let word = RepositoryStatus::unconfirmed(
+                let status = RepositoryStatus::unconfirmed(
                     self.connection,
                     &known.connected,
                     problem(&error),
                 );
-                return Ok(Some(word));
+                return Ok(Some(status));
             }
             (Err(error), _) => return Err(error),
         };
         // The repository may have been transferred to another owner.
-        word.now.wanted &= !is_elsewhere(address, &word.now);
-        Ok(Some(word))
+        status.now.wanted &= !is_elsewhere(address, &status.now);
+        Ok(Some(status))
     }
 
     async fn readers(&self, listed: &ListedRepository) -> Result<Readers, ForgeError> {

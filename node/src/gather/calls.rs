@@ -33,7 +33,6 @@ pub struct Call {
     hedges: Vec<Hedge>,
 }
 
-/// A hedged call.
 struct Hedge {
     assignment: Assignment,
     parts: MessageStream,

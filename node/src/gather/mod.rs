@@ -1,7 +1,7 @@
 //! Searches over all nodes: each node searches its shards, and the results are merged in rank
 //! order.
 //!
-//! Nodes send signs of life while they search. If one falls silent, other holders of its shards are
+//! Nodes send keepalives while they search. If one falls silent, other holders of its shards are
 //! asked, even if some of its results were already returned. If there are none, the response names
 //! the missing shards and is otherwise complete.
 
@@ -55,7 +55,7 @@ pub enum Message {
     InParts(Vec<Ranked>),
     /// Results in rank order.
     Ranked(Vec<Ranked>),
-    /// A sign of life, with the progress if it is known.
+    /// A keepalive, with the progress if it is known.
     Progress(Option<Progress>),
     /// The node has sent its expected share of the page, and waits for a request for more. Without
     /// one, this is its end.
@@ -79,7 +79,7 @@ pub enum PartFailure {
     /// The request is wrong or its cursor has expired, which applies to all nodes; or this node is
     /// overloaded.
     Refused(GatherError),
-    /// The node has stopped sending signs of life.
+    /// The node has stopped sending keepalives.
     Silent,
     /// The call failed or was interrupted.
     Broken(String),

@@ -33,8 +33,8 @@ const PARTS_AHEAD: usize = 4;
 const PART_BYTES: usize = 256 << 10;
 /// Minimal time between two progress messages.
 const PROGRESS_EVERY: Duration = Duration::from_millis(100);
-/// Interval of signs of life while there is nothing else to send.
-const SIGN_OF_LIFE: Duration = Duration::from_millis(250);
+/// Keepalives are only sent while there is nothing else to send.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A running part of another node's search, which occupies a slot.
 #[derive(Debug)]
@@ -68,13 +68,15 @@ impl MessageStream {
         Self { parts, responded: Arc::default(), more, _guard: guard }
     }
 
-    /// Returns the next message, or a sign of life after [`SIGN_OF_LIFE`]; `None` after the last.
-    pub async fn next_or_sign(&mut self) -> Option<Message> {
-        timeout(SIGN_OF_LIFE, self.parts.recv()).await.unwrap_or(Some(Message::Progress(None)))
+    /// Returns the next message, or a keepalive after [`KEEPALIVE_INTERVAL`]; `None` after the
+    /// last.
+    pub async fn next_or_keepalive(&mut self) -> Option<Message> {
+        timeout(KEEPALIVE_INTERVAL, self.parts.recv())
+            .await
+            .unwrap_or(Some(Message::Progress(None)))
     }
 }
 
-/// Cancels a search on drop.
 #[derive(Debug)]
 pub struct CancelOnDrop(Cancel);
 

@@ -12,7 +12,6 @@ use super::cursor::ClusterCursor;
 use super::part::ShardEpochs;
 use crate::cluster::Cluster;
 
-/// The plan of a search.
 #[derive(Debug)]
 pub struct Plan {
     /// Hash of the query and whether facets are wanted.

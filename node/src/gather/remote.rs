@@ -33,7 +33,7 @@ pub const WITHOUT_ACCESS: &str =
 /// Capacity of the channel.
 const PARTS_AHEAD: usize = 4;
 
-/// Starts a search on another node. It fails if the node sends nothing for [`Cluster::patience`].
+/// Starts a search on another node. It fails if the node sends nothing for [`Cluster::peer_timeout`].
 pub fn start(
     cluster: &Arc<Cluster>,
     caller: &Caller,
@@ -48,7 +48,7 @@ pub fn start(
     let left = until.saturating_duration_since(Instant::now());
     let message = message(caller, &request, assignment, left);
     let has_signed_in = caller.sign_in != SignIn::Local;
-    let patience = cluster.peer_timeout();
+    let peer_timeout = cluster.peer_timeout();
     let responded = Arc::new(AtomicBool::new(false));
     let timer = LatencyTimer {
         cluster: Arc::clone(cluster),
@@ -66,7 +66,7 @@ pub fn start(
     let call = async move {
         let call = async {
             let to = (&sender, wanted_more);
-            match ask_node(client, message, (left, patience), &timer, to).await {
+            match ask_node(client, message, (left, peer_timeout), &timer, to).await {
                 Ok(()) => {}
                 Err(failed) => {
                     traces::failed(|| match &failed {
@@ -170,7 +170,7 @@ pub fn traced_request<T>(message: T) -> tonic::Request<T> {
 async fn ask_node(
     client: Result<NodeClient, Status>,
     message: proto::SearchRequest,
-    (left, patience): (Duration, Duration),
+    (left, peer_timeout): (Duration, Duration),
     timer: &LatencyTimer,
     (sender, mut wanted_more): (&mpsc::Sender<Message>, mpsc::Receiver<()>),
 ) -> Result<(), PartFailure> {
@@ -178,15 +178,15 @@ async fn ask_node(
     let search = message.search;
     let mut request = traced_request(message);
     request.set_timeout(left);
-    let patience = patience.min(left);
+    let peer_timeout = peer_timeout.min(left);
     let answered =
-        timeout(patience, client.search(request)).await.map_err(|_| PartFailure::Silent)?;
+        timeout(peer_timeout, client.search(request)).await.map_err(|_| PartFailure::Silent)?;
     let mut stream = answered.map_err(failed)?.into_inner();
     loop {
         let part = tokio::select! {
-            part = timeout(patience, stream.message()) => part,
+            part = timeout(peer_timeout, stream.message()) => part,
             Some(()) = wanted_more.recv() => {
-                resume(&mut client, search, patience).await?;
+                resume(&mut client, search, peer_timeout).await?;
                 continue;
             }
         };
@@ -205,11 +205,11 @@ async fn ask_node(
 async fn resume(
     client: &mut NodeClient,
     search: u64,
-    patience: Duration,
+    peer_timeout: Duration,
 ) -> Result<(), PartFailure> {
     let mut request = tonic::Request::new(proto::ResumeRequest { search });
-    request.set_timeout(patience);
-    let resumed = timeout(patience, client.resume(request)).await;
+    request.set_timeout(peer_timeout);
+    let resumed = timeout(peer_timeout, client.resume(request)).await;
     resumed.map_err(|_| PartFailure::Silent)?.map_err(failed)?;
     Ok(())
 }
@@ -227,7 +227,7 @@ fn failed(status: Status) -> PartFailure {
 /// Decodes a message. Refuses a node without access control if the caller has signed in.
 fn decoded(part: proto::SearchPart, has_signed_in: bool) -> Result<Message, &'static str> {
     const MALFORMED: &str = "it sent what is no part of an answer";
-    // Nodes of a later version may send other messages, which count as signs of life.
+    // Nodes of a later version may send other messages, which count as keepalives.
     let Some(part) = part.part else { return Ok(Message::Progress(None)) };
     Ok(match part {
         search_part::Part::Found(found) => Message::Ranked(ranked(found).ok_or(MALFORMED)?),
@@ -322,7 +322,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nodes_without_access_control_answer_nobody_who_has_signed_in() {
+    fn nodes_without_access_control_refuse_signed_in_callers() {
         let begin = || Begin { map_version: 7, away: Vec::new(), pinned: String::new() };
         let guarded = encoded(Message::Begin(begin()), true).unwrap();
         let open = encoded(Message::Begin(begin()), false).unwrap();

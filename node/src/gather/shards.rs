@@ -77,7 +77,7 @@ pub fn searchable_shards(
 /// Compares copies of shards with the catalog; returns whether it answered. The task that follows
 /// the copies logs failures.
 fn compare_copies(manager: &RepoManager) -> bool {
-    let compared = async { timeout(CATALOG_PATIENCE, manager.compare_copies()).await };
+    let compared = async { timeout(CATALOG_TIMEOUT, manager.compare_copies()).await };
     match Handle::current().block_on(compared) {
         Ok(Ok(())) => true,
         Ok(Err(error)) => {
@@ -92,7 +92,7 @@ fn compare_copies(manager: &RepoManager) -> bool {
 }
 
 /// How long a search of copies waits for the catalog.
-const CATALOG_PATIENCE: Duration = Duration::from_millis(500);
+const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
 /// Limit of outdated repositories that a warning names.
 const LISTED: usize = 10;
 

@@ -75,15 +75,15 @@ fn may_be_of(request: &RepositoryRequest, repository: &Repository) -> bool {
 /// Finishes interrupted approvals until the node stops. All nodes do this, which is safe because
 /// adding a URL is idempotent.
 pub async fn follow(state: Arc<AppState>) {
-    let mut told = String::new();
+    let mut last_error = String::new();
     loop {
         match finish(&state.manager, state.cluster.as_deref()).await {
-            Ok(()) => told.clear(),
+            Ok(()) => last_error.clear(),
             Err(error) => {
                 let error = error.to_string();
-                if error != told {
+                if error != last_error {
                     tracing::warn!(%error, "cannot add approved repositories; it is tried again");
-                    told = error;
+                    last_error = error;
                 }
             }
         }
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn an_interrupted_approval_tells_no_branches_of_an_earlier_repository() {
+    async fn an_interrupted_approval_reveals_no_branches_of_an_earlier_repository() {
         let data = tempfile::tempdir().unwrap();
         let manager = RepoManager::open(ManagerConfig::new(data.path())).await.unwrap();
         let folder = git_folder(data.path());

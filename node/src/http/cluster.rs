@@ -223,7 +223,7 @@ pub async fn recover(
                 "the Raft group is recovered at the next start, as asked by an operator".to_owned(),
             );
             // Without a leader, the node cannot hand over its shards.
-            stop.hurry.cancel();
+            stop.forced.cancel();
         });
     }
     Ok((StatusCode::ACCEPTED, Json(plan)))

@@ -48,7 +48,7 @@ pub struct DiffParameters {
     rev: Option<String>,
     /// Revision to compare with; the first parent when missing.
     base: Option<String>,
-    /// How much is said about each file; `hunks` by default.
+    /// Level of detail for each file; `hunks` by default.
     #[param(inline)]
     detail: Option<DiffDetail>,
     /// `nextOffset` of the page before. Give commit ids as revisions, since branches move.

@@ -144,7 +144,7 @@ pub async fn forward(
 ) -> Result<Response, (Problem, Request)> {
     let Some(cluster) = &state.cluster else { return Err((Problem::internal(), request)) };
     // If the catalog can answer as well, do not wait for the owner.
-    let patience = if is_answered_by_the_catalog(&request) { Duration::ZERO } else { OPENING };
+    let retry_for = if is_answered_by_the_catalog(&request) { Duration::ZERO } else { OPENING };
     // Forwarded requests are held in memory.
     let Ok(_permit) = state.forwards.try_acquire() else {
         return Err((too_many(state, cluster), request));
@@ -184,7 +184,7 @@ pub async fn forward(
             // the shard yet.
             Err(status)
                 if status.code() == Code::FailedPrecondition
-                    && (tries == 0 || started.elapsed() < patience) =>
+                    && (tries == 0 || started.elapsed() < retry_for) =>
             {
                 if tries > 0 {
                     tokio::time::sleep(OPENING_PAUSE).await;

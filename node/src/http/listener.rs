@@ -71,13 +71,13 @@ pub async fn serve(
         });
     }
     drop(listener);
-    let hurried = async {
-        stop.hurry.cancelled().await;
+    let forced = async {
+        stop.forced.cancelled().await;
         tokio::time::sleep(RESPONSE_GRACE).await;
     };
     tokio::select! {
         () = graceful.shutdown() => {}
-        () = hurried => {}
+        () = forced => {}
         () = tokio::time::sleep(stop.remaining(limits.shutdown_timeout).max(RESPONSE_GRACE)) => {
             tracing::warn!("requests were still running at the shutdown timeout");
         }

@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn operations_of_one_action_are_told_apart() {
+    fn operations_of_one_action_are_distinguished() {
         for (method, route, name) in [
             (Method::POST, "/api/v1/repos/{id}/restore", "restore"),
             (Method::DELETE, "/api/v1/repos/{id}/pin", "unpin"),

@@ -172,10 +172,10 @@ pub fn finish(response: Response, request_id: &str) -> Response {
 
 fn is_plain_error(response: &Response) -> bool {
     let status = response.status();
-    let says_what = response.headers().get(header::CONTENT_TYPE).is_some_and(|value| {
+    let has_own_body = response.headers().get(header::CONTENT_TYPE).is_some_and(|value| {
         value.as_bytes().starts_with(b"application/") || value.as_bytes().starts_with(b"text/html")
     });
-    (status.is_client_error() || status.is_server_error()) && !says_what
+    (status.is_client_error() || status.is_server_error()) && !has_own_body
 }
 
 fn of_status(status: StatusCode) -> Problem {

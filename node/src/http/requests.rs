@@ -71,11 +71,11 @@ async fn visible(state: &AppState, caller: &Caller, id: &str) -> Result<Stored, 
 }
 
 fn shown(state: &AppState, caller: &Caller, request: Stored) -> RepositoryRequest {
-    // The reason may tell of repositories that only some may find.
-    let is_told =
+    // The reason may name repositories that the caller may not see.
+    let shows_failure =
         request.failure.is_none() || allows(state, caller, Action::ApproveRepository, &request);
     let mut shown = RepositoryRequest::from(request);
-    if !is_told {
+    if !shows_failure {
         let approver = shown.decided_by.as_deref().unwrap_or_default();
         shown.error = Some(format!("the repository cannot be added; {approver} can see why"));
     }

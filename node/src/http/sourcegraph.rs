@@ -181,13 +181,13 @@ fn event(name: &str, data: &impl Serialize) -> Event {
 
 /// Returns the events that report an error.
 fn failed(problem: &Problem) -> Vec<Event> {
-    let told = match problem.status().is_client_error()
+    let failure = match problem.status().is_client_error()
         && problem.status() != StatusCode::TOO_MANY_REQUESTS
     {
         true => event("alert", &Alert::new(REFUSED, problem.detail())),
         false => event("error", &json!({"message": problem.detail()})),
     };
-    vec![told, event("progress", &Progress { done: true, ..Progress::default() })]
+    vec![failure, event("progress", &Progress { done: true, ..Progress::default() })]
 }
 
 /// Sends a search's results as events.

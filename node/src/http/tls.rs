@@ -96,19 +96,19 @@ impl Tls {
     /// Reloads the files whenever they change. Keeps the old certificate if they are unusable.
     pub async fn follow(self: Arc<Self>) {
         let mut loaded = self.first;
-        let mut told = String::new();
+        let mut last_error = String::new();
         loop {
             tokio::time::sleep(CHECK_EVERY).await;
             match self.refresh(loaded) {
                 Ok(now) => {
                     loaded = now;
-                    told.clear();
+                    last_error.clear();
                 }
                 Err(error) => {
                     let error = error.to_string();
-                    if error != told {
+                    if error != last_error {
                         tracing::error!(%error, "cannot load the new certificate; the old one stays in use");
-                        told = error;
+                        last_error = error;
                     }
                 }
             }

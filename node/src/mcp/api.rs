@@ -15,10 +15,8 @@ pub trait Api: Send + Sync + 'static {
     fn ask(&self, call: Call) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send;
 }
 
-/// A request.
 #[derive(Clone, Debug)]
 pub enum Call {
-    /// A search.
     Search(Box<SearchParameters>),
     /// The content of a file.
     File(Location),
@@ -50,7 +48,6 @@ impl Call {
         )
     }
 
-    /// The parts of the URL's path.
     pub fn segments(&self) -> Vec<&str> {
         match self {
             Self::Search(_) => vec!["api", "v1", "search"],
@@ -61,7 +58,6 @@ impl Call {
         }
     }
 
-    /// The parameters of the URL.
     pub fn parameters(&self) -> Vec<(&str, &str)> {
         match self {
             Self::Search(_) => Vec::new(),

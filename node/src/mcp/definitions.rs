@@ -181,12 +181,12 @@ pub fn bodies<'a>(
         let index = source.definitions.iter().position(|one| {
             one.line == line && one.name == symbol.name && one.kind != SymbolKind::Impl
         });
-        let (numbers, remark) = match index {
+        let (numbers, note) = match index {
             Some(index) => line_numbers(source, index, context),
             None => (around(line, line, context).collect(), None),
         };
         let text = printer.line(line).unwrap_or_default();
-        printer.add(numbers, remark, container_heading(symbol.container.as_deref(), path, text));
+        printer.add(numbers, note, container_heading(symbol.container.as_deref(), path, text));
     }
     printer.rows
 }
@@ -199,12 +199,12 @@ pub fn enclosing(source: &Source, path: &str, lines: impl Iterator<Item = u32>) 
             printer.add(BTreeSet::from([line]), None, None);
             continue;
         };
-        let (mut numbers, remark) = line_numbers(source, index, 0);
+        let (mut numbers, note) = line_numbers(source, index, 0);
         numbers.insert(line);
         let definition = &source.definitions[index];
         let container = source.container(definition).map(|one| one.name.as_str());
         let text = printer.line(definition.line).unwrap_or_default();
-        printer.add(numbers, remark, container_heading(container, path, text));
+        printer.add(numbers, note, container_heading(container, path, text));
     }
     printer.rows
 }
@@ -225,16 +225,16 @@ impl<'a> Printer<'a> {
         self.lines.get((number as usize).checked_sub(1)?).copied()
     }
 
-    fn add(&mut self, mut numbers: BTreeSet<u32>, remark: Option<String>, scope: Option<String>) {
+    fn add(&mut self, mut numbers: BTreeSet<u32>, note: Option<String>, scope: Option<String>) {
         numbers.retain(|line| self.shown.insert(*line));
-        let remark = remark.filter(|_| numbers.len() > 1);
+        let note = note.filter(|_| numbers.len() > 1);
         let numbered = numbers.into_iter().filter_map(|line| Some((line, self.line(line)?)));
         let numbered: Vec<_> = numbered.filter(|(_, text)| !text.trim().is_empty()).collect();
         let indent = indentation(numbered.iter().map(|(_, text)| *text));
         let body = numbered
             .into_iter()
             .flat_map(|(line, text)| pieces(line as usize, text.get(indent..).unwrap_or(text)));
-        let body = body.chain(remark.map(Row::plain));
+        let body = body.chain(note.map(Row::plain));
         self.rows.extend(body.map(|row| Row { scope: scope.clone(), ..row }));
     }
 }
@@ -253,8 +253,8 @@ fn line_numbers(source: &Source, index: usize, context: u32) -> (BTreeSet<u32>, 
     if definition.kind.is_callable() || members.is_empty() || !is_long {
         return (around(first, last, context).collect(), None);
     }
-    let remark = format!("(members only: read lines {first}-{last} for all of it)");
-    (around(definition.line, definition.line, context).chain(members).collect(), Some(remark))
+    let note = format!("(members only: read lines {first}-{last} for all of it)");
+    (around(definition.line, definition.line, context).chain(members).collect(), Some(note))
 }
 
 #[cfg(test)]

@@ -19,7 +19,6 @@ const MAX_REPOSITORIES: i64 = 10;
 /// Omitted files that are tested against the query, with one search each.
 const MAX_TESTED: usize = 8;
 
-/// The gaps of one search.
 #[derive(Debug)]
 pub struct Gaps {
     /// Messages about omitted files that the first page had. Later pages repeat them with other counts.

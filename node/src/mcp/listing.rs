@@ -44,7 +44,6 @@ pub enum View {
     Signatures(Names),
     /// Each definition of some names, whole.
     Definitions(Names),
-    /// Paths.
     Paths,
 }
 

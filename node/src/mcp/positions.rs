@@ -14,7 +14,6 @@ const MAX_WHOLE: usize = 4;
 /// Maximum number of lines shown of a definition.
 const MAX_LINES: usize = 200;
 
-/// A part of an answer.
 enum Part<'a> {
     Heading(String),
     /// The definition at a place, whole if that is wanted.

@@ -89,7 +89,6 @@ const AT: Argument =
     text("at", "`owner/name:path:LINE` that has the name: follows its imports, scopes and types");
 const FILTER: Argument = text("filter", "Such as `repo:owner/name lang:rust path:src/**`");
 
-/// All tools.
 pub const TOOLS: [ToolSpec; 5] = [
     ToolSpec {
         task: Task::Search,

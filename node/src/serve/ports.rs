@@ -110,7 +110,7 @@ impl Listening {
         };
         ended(self.api.await);
         self.last.drained.cancel();
-        self.last.hurry.cancel();
+        self.last.forced.cancel();
         if let Some(operations) = self.operations {
             ended(operations.await);
         }

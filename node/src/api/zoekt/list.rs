@@ -1,4 +1,5 @@
-//! Repositories as Zoekt lists them (`POST /api/list`). Of its fields, what has nothing like it here is empty.
+//! Repositories as Zoekt lists them (`POST /api/list`). Fields without an equivalent here are
+//! empty.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ const AS_LIST: i64 = 0;
 /// The value of `Field` that asks for a map.
 const AS_MAP: i64 = 2;
 
-/// What Zoekt's clients send to list repositories.
+/// A request to list repositories.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ZoektListRequest {
@@ -99,7 +100,7 @@ pub struct ZoektBranch {
     version: String,
 }
 
-/// What is known of a repository.
+/// Metadata of a repository.
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektRepository {
@@ -111,7 +112,7 @@ pub struct ZoektRepository {
     #[serde(rename = "URL")]
     url: String,
     metadata: Option<BTreeMap<String, String>>,
-    /// Where it is fetched from.
+    /// URL of its remote.
     source: String,
     branches: Vec<ZoektBranch>,
     sub_repo_map: Option<BTreeMap<String, String>>,
@@ -128,7 +129,7 @@ pub struct ZoektRepository {
     latest_commit_date: &'static str,
 }
 
-/// What is known of an index.
+/// Metadata of an index.
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektIndexMetadata {

@@ -14,6 +14,6 @@ pub fn number_of(repository: Uuid) -> u32 {
 
 /// Converts an id of 32 bits, which a client may have stored, to the current range.
 pub fn current(number: u64) -> u32 {
-    // 0 is no id.
+    // 0 is not a valid id.
     ((number & u64::from(LARGEST)) as u32).max(1)
 }

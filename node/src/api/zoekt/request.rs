@@ -1,12 +1,11 @@
-//! What Zoekt's clients send.
+//! Search requests in Zoekt's format.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
-/// A search as Zoekt's clients ask for it. Go reads names of fields in any case, and takes `null` for a field that is
-/// not there: see [`read`].
+/// A search request. As in Go, field names ignore case and `null` counts as missing: see [`read`].
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ZoektRequest {
@@ -32,19 +31,21 @@ pub struct ZoektOptions {
     /// Only estimate how many files may match: `ShardFilesConsidered`.
     #[serde(alias = "estimatedoccount")]
     pub estimate_doc_count: bool,
-    /// Matches that are enough: the search stops when it has as many documents; 0 is the server's limit.
+    /// The search stops after this many matching documents; 0 is the server's limit.
     #[serde(alias = "totalmaxmatchcount")]
     pub total_max_match_count: i64,
-    /// Matches returned of one repository, after which its other files are left out; 0 for all.
+    /// Maximum number of matches from one repository, after which its other files are left out; 0
+    /// for all.
     #[serde(alias = "shardrepomaxmatchcount")]
     pub shard_repo_max_match_count: i64,
-    /// Nanoseconds after which to answer with what there is; 0 is the server's default.
+    /// Time limit in nanoseconds, after which partial results are returned; 0 is the server's
+    /// default.
     #[serde(alias = "maxwalltime")]
     pub max_wall_time: i64,
-    /// Documents returned at most; 0 is the server's largest page.
+    /// Maximum number of documents; 0 is the server's largest page.
     #[serde(alias = "maxdocdisplaycount")]
     pub max_doc_display_count: i64,
-    /// Matches returned at most; 0 for all of the documents returned.
+    /// Maximum number of matches; 0 for all matches of the returned documents.
     #[serde(alias = "maxmatchdisplaycount")]
     pub max_match_display_count: i64,
     /// Lines of context.

@@ -9,11 +9,12 @@ pub struct Templates {
     pub file: String,
     /// A commit.
     pub commit: String,
-    /// A line, behind that of its file.
+    /// The fragment for a line, appended to the URL of its file.
     pub line: String,
 }
 
-/// The templates of a repository that is fetched from this URL; empty where its forge is not known by its name.
+/// Returns the templates for a remote's URL; empty ones if the host's name does not identify the
+/// forge.
 pub fn templates(url: &str) -> Templates {
     known(url).unwrap_or_default()
 }
@@ -28,7 +29,7 @@ fn known(url: &str) -> Option<Templates> {
         "codeberg" | "gitea" | "forgejo" => (&["src", "commit"][..], &["commit"][..], "#L"),
         _ => return None,
     };
-    // Over ssh the port is that of ssh.
+    // The port of an SSH URL is not the port of the web server.
     let port = url.port().filter(|_| url.scheme().starts_with("http"));
     let port = port.map(|port| format!(":{port}")).unwrap_or_default();
     let scheme = if url.scheme() == "http" { "http" } else { "https" };

@@ -13,7 +13,7 @@ use crate::cli::terminal::{paint, printable};
 const COMMIT: Style = AnsiColor::Yellow.on_default();
 const ADDED: Style = AnsiColor::Green.on_default();
 const REMOVED: Style = AnsiColor::Red.on_default();
-/// Changed lines above and below a match that a person gets without asking.
+/// Default number of changed lines above and below a match on a terminal.
 const CONTEXT: usize = 3;
 
 impl<W: Write> Printer<W> {

@@ -105,7 +105,7 @@ impl IssueSource {
             let tickets = self.tickets()?;
             let page = tickets.page(&self.repository, None, reading.next.as_deref()).await;
             let page = page.map_err(|error| self.failed(&error))?;
-            page.tickets.iter().for_each(|told| reading.there.insert(told.key));
+            page.tickets.iter().for_each(|ticket| reading.there.insert(ticket.key));
             reading.pages += 1;
             reading.is_complete = page.next.is_none();
             reading.next = page.next;
@@ -132,7 +132,7 @@ impl IssueSource {
 
     fn missing(
         &self,
-        there: &Keys,
+        listed: &Keys,
         into: &mut dyn DocumentSink,
     ) -> Result<Vec<(&'static str, String, u64)>, ManagerError> {
         let (known, tickets) = (known(into)?, self.tickets()?);
@@ -140,7 +140,7 @@ impl IssueSource {
         let missing = known.into_iter().filter_map(|(branch, folder)| {
             let is_pull = branch == TicketKind::PullRequest.branch();
             let key = tickets.key(is_pull, number_of(&folder)?);
-            (!there.contains(key)).then_some((branch, folder, key))
+            (!listed.contains(key)).then_some((branch, folder, key))
         });
         Ok(missing.collect())
     }

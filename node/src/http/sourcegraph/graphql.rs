@@ -136,8 +136,9 @@ async fn run(
         .filter(|skipped| !is_listed(skipped.reason))
         .map(|skipped| skipped.message.clone());
     let advice = response.alerts.iter().map(|alert| alert.message.clone());
-    let mut told = advice.chain(gaps).chain(unread);
-    let alert = told.next().map(|first| Alert::new(first, told.collect::<Vec<_>>().join("\n")));
+    let mut messages = advice.chain(gaps).chain(unread);
+    let alert =
+        messages.next().map(|first| Alert::new(first, messages.collect::<Vec<_>>().join("\n")));
     Ok(json!({
         "results": shown,
         "limitHit": is_cut,

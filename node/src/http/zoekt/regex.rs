@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_text_is_told_from_expressions() {
+    fn plain_text_is_distinguished_from_expressions() {
         assert_eq!(text_of(r"helpers\.go"), Some("helpers.go".to_owned()));
         assert_eq!(text_of("a-b/c d"), Some("a-b/c d".to_owned()));
         for expression in ["a.c", r"\bword", r"\d", "(a)", "a|b", "x{2}", "^a", r"a\"] {
