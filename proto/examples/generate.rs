@@ -1,4 +1,4 @@
-//! Writes the messages and services of `proto/*.proto` as Rust, with cargo alone: `protox` stands in for `protoc`.
+//! Generates Rust code from `proto/*.proto`. It uses `protox`, so `protoc` is not needed.
 //!
 //! ```sh
 //! cargo run -p aeterna-proto --example generate
@@ -6,7 +6,7 @@
 
 use std::error::Error;
 
-/// Each contract with its package and the file that its code is in.
+/// Each `.proto` file with its package and its generated file.
 pub(crate) const CONTRACTS: [(&str, &str, &str); 3] = [
     ("node.proto", "aeterna.node.v1", "generated.rs"),
     ("zoekt.proto", "zoekt.webserver.v1", "zoekt.rs"),
@@ -21,7 +21,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// The code of a contract.
 pub(crate) fn generate(contract: &str, package: &str) -> Result<String, Box<dyn Error>> {
     let folder = std::env::var("CARGO_MANIFEST_DIR")?;
     let descriptors = protox::compile([contract], [format!("{folder}/proto")])?;

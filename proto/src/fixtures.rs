@@ -1,7 +1,7 @@
-//! What nodes of an earlier version send must go on being read: one file for each message in
-//! `tests/fixtures/v1`, its bytes as hexadecimal text. A file there is never changed.
+//! Tests that messages from nodes of an earlier version can still be read. `tests/fixtures/v1` has
+//! the bytes of each message as hexadecimal text. These files must never change.
 
-// Fields that are added later are not what the first version sent.
+// Fields that later versions add must keep their defaults here.
 #![allow(clippy::needless_update)]
 
 use std::fmt::Debug;
@@ -10,7 +10,7 @@ use prost::Message;
 
 use super::*;
 
-/// A field that no version has, with a number that none will have.
+/// An unknown field, with a number that no version will use.
 const NEWER: [u8; 4] = [0xf8, 0xff, 0x3f, 0x07];
 
 fn check<M: Message + Default + PartialEq + Debug>(name: &str, value: M) {
@@ -26,7 +26,7 @@ fn check<M: Message + Default + PartialEq + Debug>(name: &str, value: M) {
     assert_eq!(written, digits, "{name}: what is written has changed");
     let newer = [&*bytes, &NEWER].concat();
     assert_eq!(M::decode(&*newer).unwrap(), value, "{name}: a newer field");
-    // A message that was cut is refused, or is one with less in it: never more, and no panic.
+    // A truncated message is refused or decodes to less data. It never panics.
     for end in 0..bytes.len() {
         if let Ok(cut) = M::decode(&bytes[..end]) {
             assert!(cut.encoded_len() <= end, "{name}");
@@ -90,7 +90,7 @@ fn of_searches() {
     let trace_id = "0af7651916cd43dd8448eb211c80319c".to_owned();
     check("search-request-traced", SearchRequest { trace_id, ..Default::default() });
     check("resume-request", ResumeRequest { search: 1 << 63 });
-    // Flags that are told apart by who has them.
+    // Sets only some flags, so that swapped field numbers are noticed.
     let flags = SearchRequest { chunks: true, facets: true, ..Default::default() };
     check("search-request-chunks-facets", flags);
     let flags = SearchRequest { chunks: true, explain: true, ..Default::default() };
