@@ -1,4 +1,5 @@
-//! How long the catalog takes with many repositories: `DATABASE_URL` names an empty PostgreSQL database.
+//! Measures the catalog with many repositories. `DATABASE_URL` must name an empty PostgreSQL
+//! database.
 //!
 //! Prints a line of JSON for each operation, and one for the start of a server; `cargo xtask bench catalog` makes a table
 //! of them.

@@ -1,4 +1,5 @@
-//! How jobs are shared out when many are due at once: `DATABASE_URL` names an empty PostgreSQL database.
+//! Measures how fairly tenants share the workers when many jobs are due. `DATABASE_URL` must name
+//! an empty PostgreSQL database.
 //!
 //! Prints a line of JSON; `cargo xtask bench catalog` writes it into a table. The jobs remove repositories, as those
 //! that index would take hours.

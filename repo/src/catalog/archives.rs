@@ -163,8 +163,8 @@ impl Catalog {
                 Some(ArchivePhase::Restoring) if !before.is_indexed => Stage::Archived,
                 _ => Stage::Archiving,
             };
-            let is_there = before.is_indexed || to == Stage::Archived;
-            if from == Stage::Archived || !is_there || !from.may_become(to) {
+            let has_content = before.is_indexed || to == Stage::Archived;
+            if from == Stage::Archived || !has_content || !from.may_become(to) {
                 return Ok(Some(from));
             }
             sqlx::query(

@@ -16,7 +16,7 @@ impl Catalog {
         number: u64,
     ) -> Result<(), CatalogError> {
         let Ok(number) = i64::try_from(number) else { return Ok(()) };
-        let told = on!(self, pool => sqlx::query(
+        let inserted = on!(self, pool => sqlx::query(
             "INSERT INTO codesearch_told_issues (connection_id, forge_id, number, told) VALUES ($1, $2, $3, $4) \
              ON CONFLICT (connection_id, forge_id, number) DO UPDATE SET told = excluded.told",
         )
@@ -27,7 +27,7 @@ impl Catalog {
         .execute(pool)
         .await
         .map(drop));
-        told.map_err(CatalogError::database("recording what a forge tells of an issue"))
+        inserted.map_err(CatalogError::database("recording what a forge tells of an issue"))
     }
 
     /// Returns the numbers of the issues to read again, each with the id of its last notification.
@@ -46,7 +46,7 @@ impl Catalog {
         .fetch_all(pool)
         .await);
         let rows = rows.map_err(CatalogError::database("reading what a forge tells of issues"))?;
-        Ok(rows.into_iter().map(|(number, told)| (number.unsigned_abs(), told)).collect())
+        Ok(rows.into_iter().map(|(number, message)| (number.unsigned_abs(), message)).collect())
     }
 
     /// Deletes the notifications in `read`. Newer ones for the same issues stay.
@@ -56,13 +56,13 @@ impl Catalog {
         forge_id: &str,
         read: &BTreeMap<u64, Uuid>,
     ) -> Result<(), CatalogError> {
-        for told in read.values() {
+        for message in read.values() {
             let forgotten = on!(self, pool => sqlx::query(
                 "DELETE FROM codesearch_told_issues WHERE connection_id = $1 AND forge_id = $2 AND told = $3",
             )
             .bind(connection)
             .bind(forge_id)
-            .bind(*told)
+            .bind(*message)
             .execute(pool)
             .await
             .map(drop));

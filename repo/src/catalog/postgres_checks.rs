@@ -49,8 +49,8 @@ pub(super) async fn run(database: &Connections) {
 }
 
 async fn index_names(database: &Connections) -> Result<(), Error> {
-    let there = "SELECT TO_REGCLASS('codesearch_repositories_name_part') IS NOT NULL";
-    match sqlx::query_scalar(there).fetch_one(database).await? {
+    let exists_query = "SELECT TO_REGCLASS('codesearch_repositories_name_part') IS NOT NULL";
+    match sqlx::query_scalar(exists_query).fetch_one(database).await? {
         true => Ok(()),
         false => database.change_tables(INDEX_NAMES).await,
     }

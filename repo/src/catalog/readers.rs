@@ -32,7 +32,7 @@ pub struct ReadersVersion {
     /// Number of connections whose lists of readers are outdated.
     pub outdated: i64,
     connections: i64,
-    told: i64,
+    version_sum: i64,
     restrictions: i64,
     /// Newest repository. Nodes of the first release add repositories without raising a counter.
     newest: Uuid,
@@ -87,7 +87,7 @@ impl RestrictedPlaces {
 impl Catalog {
     /// Returns the version of [`Catalog::readers`], or `None` while no forge provides any.
     pub async fn readers_version(&self) -> Result<Option<ReadersVersion>, CatalogError> {
-        let told: Result<(i64, i64, i64, i64), _> = on!(self, pool => sqlx::query_as(concat!(
+        let row: Result<(i64, i64, i64, i64), _> = on!(self, pool => sqlx::query_as(concat!(
             "SELECT COUNT(CASE WHEN o.by_forge OR o.restricts THEN 1 END), \
              CAST(COALESCE(SUM(o.readers_version), 0) AS BIGINT), \
              COUNT(CASE WHEN (o.by_forge OR o.restricts) AND ", is_outdated!(), " THEN 1 END), \
@@ -96,9 +96,9 @@ impl Catalog {
         .bind(now())
         .fetch_one(pool)
         .await);
-        let (connections, told, outdated, restrictions) = told.map_err(failed())?;
+        let (connections, version_sum, outdated, restrictions) = row.map_err(failed())?;
         // Issues change the version, too.
-        if connections == 0 && told == 0 && restrictions == 0 {
+        if connections == 0 && version_sum == 0 && restrictions == 0 {
             return Ok(None);
         }
         let newest: Result<Option<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
@@ -107,7 +107,7 @@ impl Catalog {
         .fetch_optional(pool)
         .await);
         let newest = newest.map_err(failed())?.map_or(Uuid::nil(), |(id,)| id);
-        Ok(Some(ReadersVersion { outdated, connections, told, restrictions, newest }))
+        Ok(Some(ReadersVersion { outdated, connections, version_sum, restrictions, newest }))
     }
 
     pub async fn readers(&self) -> Result<Readers, CatalogError> {

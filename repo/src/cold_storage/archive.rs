@@ -96,12 +96,12 @@ impl ColdStorage {
         depth: Depth,
         read: &(dyn Fn(u64) + Sync),
     ) -> Result<(u64, Verification), ColdError> {
-        let there: BTreeMap<String, u64> = {
+        let stored: BTreeMap<String, u64> = {
             let all = self.calls.list(layout::ARCHIVES, None).await?;
             all.into_iter().map(|(key, meta)| (key, meta.size)).collect()
         };
         let (mut count, mut verified) = (0, Verification::default());
-        for key in there.keys().filter(|key| key.ends_with(&format!("/{ARCHIVE_MANIFEST}"))) {
+        for key in stored.keys().filter(|key| key.ends_with(&format!("/{ARCHIVE_MANIFEST}"))) {
             count += 1;
             let mut lost = Vec::new();
             match self.read_archive_manifest(key.clone()).await {
@@ -110,7 +110,7 @@ impl ColdStorage {
                     for file in archived.files.values() {
                         verified.files += 1;
                         verified.bytes += file.bytes;
-                        let missing = size_mismatch(file, there.get(&file.key).copied());
+                        let missing = size_mismatch(file, stored.get(&file.key).copied());
                         lost.extend(match depth {
                             Depth::Contents if missing.is_none() => {
                                 self.verify_content(file, read).await?

@@ -267,9 +267,9 @@ impl Calls {
             return Ok(true);
         }
         // An attempt whose answer was lost may have written it.
-        let there = self.read(key, bytes.len() as u64).await;
-        match there {
-            Ok(there) => Ok(there.as_ref() == Some(&bytes)),
+        let stored = self.read(key, bytes.len() as u64).await;
+        match stored {
+            Ok(stored) => Ok(stored.as_ref() == Some(&bytes)),
             Err(ColdError::Damaged { .. }) => Ok(false),
             Err(error) => Err(error),
         }

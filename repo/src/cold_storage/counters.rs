@@ -120,12 +120,12 @@ impl Counters {
     }
 
     pub(crate) fn ongoing_failure(&self) -> Option<ColdFailure> {
-        let troubles = ColdAction::ALL.into_iter().filter_map(|action| {
+        let failures = ColdAction::ALL.into_iter().filter_map(|action| {
             let FailureSpan { since, last, reason } = self.failing_at(action).clone()?;
             let is_present = last.elapsed() < ONGOING_FOR;
             is_present.then(|| ColdFailure { action, lasts: since.elapsed(), reason })
         });
-        troubles.max_by_key(|trouble| trouble.lasts)
+        failures.max_by_key(|failure| failure.lasts)
     }
 
     pub(crate) fn sent(&self, bytes: u64) {
@@ -160,8 +160,8 @@ mod tests {
         counters.failed(ColdAction::Write, ColdOutcome::Denied, "no right to write");
         counters.answered(ColdAction::Read);
         counters.failed(ColdAction::Write, ColdOutcome::Failed, "no answer");
-        let trouble = counters.ongoing_failure();
-        let report = trouble.map(|trouble| (trouble.action, trouble.reason));
+        let failure = counters.ongoing_failure();
+        let report = failure.map(|failure| (failure.action, failure.reason));
         assert_eq!(report, Some((ColdAction::Write, "no answer".to_owned())));
         counters.answered(ColdAction::Write);
         assert_eq!(counters.ongoing_failure(), None);

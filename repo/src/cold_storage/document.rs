@@ -29,8 +29,8 @@ impl ColdStorage {
         bytes.push(b'\n');
         self.calls.create(key, Bytes::from(bytes)).await?;
         // Another node may have written the stored document.
-        let there = self.document(key).await?;
-        there.ok_or_else(|| ColdError::Missing { key: key.to_owned() })
+        let stored = self.document(key).await?;
+        stored.ok_or_else(|| ColdError::Missing { key: key.to_owned() })
     }
 
     pub(crate) async fn document<T: DeserializeOwned>(

@@ -24,7 +24,7 @@ pub struct ColdFile {
 
 impl ColdFile {
     pub fn is_at(&self, path: &Path) -> bool {
-        fs::metadata(path).is_ok_and(|there| there.is_file() && there.len() == self.bytes)
+        fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && metadata.len() == self.bytes)
             && hash_file(path, self.bytes).is_ok_and(|hash| hash == self.sha256)
     }
 }

@@ -110,9 +110,9 @@ impl Calls {
         let numbered = ranges(object.bytes, begun.part_bytes).enumerate();
         let sending = numbered.map(|(number, range)| async move {
             let length = range.end - range.start;
-            if let Some(there) = begun.parts.get(&number) {
+            if let Some(uploaded) = begun.parts.get(&number) {
                 sent(length);
-                return Ok(PartId { content_id: there.clone() });
+                return Ok(PartId { content_id: uploaded.clone() });
             }
             let _slot = self.slot().await;
             let payload = PutPayload::from(part(range).await?);

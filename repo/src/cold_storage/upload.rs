@@ -192,7 +192,7 @@ impl ColdStorage {
             return Ok(file);
         }
         match self.calls.size(&file.key).await? {
-            Some(there) if there == bytes => sent(bytes),
+            Some(stored) if stored == bytes => sent(bytes),
             _ => {
                 let part = |range| {
                     let path = local.path.clone();
@@ -201,7 +201,7 @@ impl ColdStorage {
                 let object = ObjectUpload { key: &file.key, bytes, ledger: &before.ledger };
                 self.calls.send(object, part, sent).await?;
                 match self.calls.size(&file.key).await? {
-                    Some(there) if there == bytes => {}
+                    Some(stored) if stored == bytes => {}
                     Some(_) => return Err(other_content(&file.key)),
                     None => {
                         let (action, key) = ("writing", file.key);
@@ -232,7 +232,7 @@ fn compare(
     before: Option<&ColdManifest>,
 ) -> Result<(BTreeMap<String, ColdFile>, Vec<LocalFile>), ColdError> {
     let before = before.and_then(|manifest| manifest.files.as_ref());
-    let (mut there, mut missing) = (BTreeMap::new(), Vec::new());
+    let (mut stored, mut missing) = (BTreeMap::new(), Vec::new());
     let entries = fs::read_dir(exported).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let mut entries = entries.map_err(ColdError::io("cannot list", exported))?;
     // The order must not depend on the file system.
@@ -247,11 +247,11 @@ fn compare(
         let bytes = entry.metadata().map_err(ColdError::io("cannot read", &path))?.len();
         let known = before.and_then(|files| files.get(&name));
         match known.filter(|file| file.bytes == bytes && name != MANIFEST_FILE) {
-            Some(file) => drop(there.insert(name, file.clone())),
+            Some(file) => drop(stored.insert(name, file.clone())),
             None => missing.push(LocalFile { name, path, bytes }),
         }
     }
-    Ok((there, missing))
+    Ok((stored, missing))
 }
 
 /// Returns the SHA-256 of a file. Fails if the file does not have `bytes` bytes.

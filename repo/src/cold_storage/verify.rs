@@ -74,13 +74,13 @@ impl ColdStorage {
             self.verify_manifests(place, &positions, (&mut verified, &mut lost)).await?;
         // List files after reading the manifests, as files are uploaded before their manifest.
         let listed = self.calls.list(&layout::files(place), None).await?;
-        let there: BTreeMap<&str, u64> =
+        let stored: BTreeMap<&str, u64> =
             listed.iter().map(|(key, meta)| (key.as_str(), meta.size)).collect();
         verified.files = named.len() as u64;
         verified.bytes = named.values().map(|named| named.file.bytes).sum();
         let mut sound = Vec::new();
         for named in named.values() {
-            match size_mismatch(&named.file, there.get(named.file.key.as_str()).copied()) {
+            match size_mismatch(&named.file, stored.get(named.file.key.as_str()).copied()) {
                 Some(error) => lost.push((named.by, error)),
                 None => sound.push(named),
             }
@@ -95,7 +95,7 @@ impl ColdStorage {
         verified.problems.dedup();
         let Some(newest) = newest else { return Ok(verified) };
         verified.garbage.manifests = positions.iter().filter(|at| **at < newest).count() as u64;
-        for (key, bytes) in there.into_iter().filter(|(key, _)| !named.contains_key(*key)) {
+        for (key, bytes) in stored.into_iter().filter(|(key, _)| !named.contains_key(*key)) {
             // A later owner may not have written its manifest yet.
             if layout::epoch_of_file(place, key).is_some_and(|epoch| epoch <= newest.epoch) {
                 verified.garbage.files += 1;
@@ -213,9 +213,9 @@ impl ColdStorage {
     }
 }
 
-pub(super) fn size_mismatch(file: &ColdFile, there: Option<u64>) -> Option<ColdError> {
+pub(super) fn size_mismatch(file: &ColdFile, stored: Option<u64>) -> Option<ColdError> {
     let key = file.key.clone();
-    match there {
+    match stored {
         None => Some(ColdError::Missing { key }),
         Some(bytes) if bytes != file.bytes => {
             let detail = format!("it has {bytes} bytes, not {}", file.bytes);

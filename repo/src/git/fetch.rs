@@ -19,7 +19,7 @@ use crate::config::GitConfig;
 use crate::repository::Progress;
 
 /// Maximum number of packs in a mirror. Each fetch adds one, which makes lookups of objects slower.
-/// A mirror with more packs is fetched anew.
+/// A mirror with more packs is fetched from scratch.
 const MAX_PACKS: usize = 200;
 /// Number of attempts to remove a folder while another process writes to it, and the delay between them.
 const REMOVALS: u32 = 20;
@@ -87,7 +87,7 @@ pub struct MirrorPaths<'p> {
     pub temporary: &'p Path,
 }
 
-/// Updates the mirror from its remote. With `anew`, everything is fetched again into a new mirror.
+/// Updates the mirror from its remote. With `from_scratch`, everything is fetched again into a new mirror.
 ///
 /// # Errors
 /// After an error, the mirror has its former refs, and possibly more objects.
@@ -95,20 +95,20 @@ pub fn fetch(
     url: &RemoteUrl,
     place: MirrorPaths<'_>,
     globs: &[String],
-    anew: bool,
+    from_scratch: bool,
     context: &FetchContext<'_>,
 ) -> Result<Fetched, GitError> {
-    fetch_from(&Remote::new(url), place, globs, anew, context)
+    fetch_from(&Remote::new(url), place, globs, from_scratch, context)
 }
 
 pub fn fetch_from(
     remote: &Remote<'_>,
     place: MirrorPaths<'_>,
     globs: &[String],
-    anew: bool,
+    from_scratch: bool,
     context: &FetchContext<'_>,
 ) -> Result<Fetched, GitError> {
-    let existing = if anew { None } else { usable(place.home) };
+    let existing = if from_scratch { None } else { usable(place.home) };
     match remote.url {
         RemoteUrl::Local(path) => copy(path, place, globs, existing, context),
         RemoteUrl::Http(_) | RemoteUrl::Ssh(_) => receive(remote, place, globs, existing, context),

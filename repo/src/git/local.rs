@@ -248,7 +248,7 @@ fn list(folders: &[PathBuf], location: &str) -> Result<Files, GitError> {
 }
 
 /// Adds the wanted files of a folder. A folder without read permission is an error, as its objects
-/// would be missing without notice. A missing folder is none, as repacking removes folders.
+/// would be missing without notice. A missing folder is not an error, as repacking removes folders.
 fn list_folder(
     folder: &Path,
     name: &OsString,

@@ -94,19 +94,19 @@ impl Mirror {
         let folder = self.objects_path().join("pack");
         let mut names = names.lines();
         let new = names.next().unwrap_or_default();
-        let mut is_there = true;
+        let mut exists = true;
         // Readers look for indexes, so a pack must be in place before its index.
         for end in ["pack", "idx"] {
             let name = format!("{new}.{end}");
             let path = folder.join(&name);
             match fs::rename(joined.join("pack").join(name), &path) {
-                Err(error) if error.kind() == NotFound => is_there &= path.exists(),
+                Err(error) if error.kind() == NotFound => exists &= path.exists(),
                 moved => moved.map_err(GitError::io("cannot move into place", path))?,
             }
         }
         sync_folder(&folder)?;
         // A pack with the same objects has the same name.
-        for old in names.filter(|old| is_there && *old != new) {
+        for old in names.filter(|old| exists && *old != new) {
             for end in ["idx", "pack"] {
                 let path = folder.join(format!("{old}.{end}"));
                 match fs::remove_file(&path) {

@@ -89,8 +89,8 @@ impl Agent {
         for output in [&added, &listed] {
             if !output.status.success() {
                 // The message does not quote the key.
-                let said = String::from_utf8_lossy(&output.stderr);
-                let reason = format!("the key of the credential cannot be used: {}", said.trim());
+                let stderr = String::from_utf8_lossy(&output.stderr);
+                let reason = format!("the key of the credential cannot be used: {}", stderr.trim());
                 return Err(io::Error::other(reason));
             }
         }

@@ -57,7 +57,7 @@ pub(super) async fn fetch(
     }
     let tenant = record.repository.tenant.clone();
     // The first attempt of a new indexing reuses the mirror; later attempts fetch everything again.
-    let anew = kind == JobKind::Reindex && record.repository.attempts > 0;
+    let from_scratch = kind == JobKind::Reindex && record.repository.attempts > 0;
     let fetch = move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
         // Local paths are checked on disk.
@@ -74,13 +74,13 @@ pub(super) async fn fetch(
         let place = MirrorPaths { home: &home, temporary: &temporary };
         let login = runtime.block_on(inner.remotes.login(&tenant, &url))?;
         let remote = inner.remotes.remote(&url, login.as_ref());
-        let receive = || git::fetch_from(&remote, place, &globs, anew, &context);
+        let receive = || git::fetch_from(&remote, place, &globs, from_scratch, &context);
         let fetched = inner.remotes.observer.of("fetch", receive);
         if fetched.is_err() {
             git::remove_folder(&temporary)?;
         }
         Ok(fetched?)
     };
-    let told = |error: &ManagerError| spans::failed(&tracing::Span::current(), error);
-    blocking::run("fetch", move || fetch().inspect_err(told)).await
+    let record_failure = |error: &ManagerError| spans::failed(&tracing::Span::current(), error);
+    blocking::run("fetch", move || fetch().inspect_err(record_failure)).await
 }

@@ -430,8 +430,8 @@ pub(super) fn refs_with_objects(mirror: &Mirror) -> Result<Vec<(BString, ObjectI
     if let Some(head) = refs.head.filter(|head| reader.header(head).is_ok()) {
         found.push((BString::from(git::HEAD_REF), head));
         // A clone of the bundle checks out HEAD's branch, so the bundle must contain that too.
-        let is_there = |branch: &BString| found.iter().any(|(name, _)| name == branch);
-        if refs.head_branch.as_ref().is_none_or(is_there) {
+        let exists = |branch: &BString| found.iter().any(|(name, _)| name == branch);
+        if refs.head_branch.as_ref().is_none_or(exists) {
             found.push((BString::from("HEAD"), head));
         }
     }

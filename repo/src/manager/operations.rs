@@ -259,8 +259,8 @@ impl<'a> Operations<'a> {
 
     pub(super) async fn existing(&self, id: RepositoryId) -> Result<Record, ManagerError> {
         let record = self.manager.inner.catalog.record(id).await?;
-        let is_there = |record: &Record| !record.removed && record.repository.tenant == self.tenant;
-        record.filter(is_there).ok_or_else(|| ManagerError::NotFound { what: id.to_string() })
+        let exists = |record: &Record| !record.removed && record.repository.tenant == self.tenant;
+        record.filter(exists).ok_or_else(|| ManagerError::NotFound { what: id.to_string() })
     }
 
     /// Prepares reading `path` at a revision. Waits for the mirror if it is being restored.

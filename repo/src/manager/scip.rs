@@ -11,7 +11,6 @@ use crate::ManagerError;
 use crate::catalog::scip::Upload;
 use crate::git::{ObjectReader, object_id};
 
-/// The files of one commit.
 pub struct CommitFiles<'a> {
     commit: String,
     unread: HashMap<Vec<u8>, ContentId>,

@@ -8,13 +8,13 @@ use tokio::sync::Notify;
 #[derive(Default)]
 pub(crate) struct Shutdown {
     is_requested: AtomicBool,
-    sleepers: Notify,
+    requested: Notify,
 }
 
 impl Shutdown {
     pub(crate) fn request(&self) {
         self.is_requested.store(true, Ordering::Release);
-        self.sleepers.notify_waiters();
+        self.requested.notify_waiters();
     }
 
     pub(crate) fn is_requested(&self) -> bool {
@@ -22,7 +22,7 @@ impl Shutdown {
     }
 
     pub(crate) async fn sleep(&self, time: Duration) {
-        let stopped = self.sleepers.notified();
+        let stopped = self.requested.notified();
         tokio::pin!(stopped);
         // Register before checking the flag, so that a stop in between is not missed.
         stopped.as_mut().enable();

@@ -48,8 +48,8 @@ pub(crate) fn check_path(path: &[u8]) -> Result<&[u8], ManagerError> {
     if inner.is_empty() && path.is_empty() {
         return Ok(inner);
     }
-    let strange = |part: &[u8]| part.is_empty() || part == b"." || part == b"..";
-    if inner.contains(&0) || inner.split(|&byte| byte == b'/').any(strange) {
+    let is_invalid = |part: &[u8]| part.is_empty() || part == b"." || part == b"..";
+    if inner.contains(&0) || inner.split(|&byte| byte == b'/').any(is_invalid) {
         return Err(outside());
     }
     Ok(inner)

@@ -117,8 +117,8 @@ impl ShardPaths {
     }
 
     fn is_same(&self, content: &ColdManifest) -> bool {
-        let there = content.files.as_ref().and_then(|files| files.get(MANIFEST_FILE));
-        there.is_some_and(|there| there.is_at(&self.folder.join(MANIFEST_FILE)))
+        let stored = content.files.as_ref().and_then(|files| files.get(MANIFEST_FILE));
+        stored.is_some_and(|stored| stored.is_at(&self.folder.join(MANIFEST_FILE)))
     }
 
     /// Replaces the folder by the restored one while the shard is open. Running searches continue

@@ -192,9 +192,9 @@ async fn low_disk_space_cancels_a_running_job_until_space_is_free() {
         let (data, origin) = (TempDir::new().unwrap(), origin());
         let used = Arc::new(AtomicU64::new(50));
         let mut config = config(&data);
-        let told = used.clone();
+        let shared_used = used.clone();
         config.disk = DiskProbe::new(move |_| {
-            Ok(DiskSpace { total: 100, free: 100 - told.load(Ordering::Acquire) })
+            Ok(DiskSpace { total: 100, free: 100 - shared_used.load(Ordering::Acquire) })
         });
         config.disk_look_every = Duration::from_millis(5);
         let manager = RepoManager::open(config).await.unwrap();
@@ -229,8 +229,8 @@ async fn a_panic_fails_only_its_job() {
         let id = add(&manager, &origin).await;
         wait(&manager, id, |now| now.state == State::Ready).await;
         let events = manager.events(id, 100).await.unwrap();
-        let told = events.iter().find(|event| event.kind == EventKind::Failed).unwrap();
-        assert!(told.message.contains("panicked"), "{told:?}");
+        let failure = events.iter().find(|event| event.kind == EventKind::Failed).unwrap();
+        assert!(failure.message.contains("panicked"), "{failure:?}");
         assert!(manager.health().await.failed_tasks.is_empty());
         manager.shutdown().await;
         scenario.teardown();
@@ -450,7 +450,7 @@ fn lose_unsynced(index: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restored_shard_is_served_before_it_is_durable_and_restored_anew_after_a_crash() {
+async fn a_restored_shard_is_served_before_it_is_durable_and_restored_again_after_a_crash() {
     let scenario = FailScenario::setup();
     let (shared, origin) = (TempDir::new().unwrap(), origin());
     let id = indexed_and_released(&shared, &origin).await;
@@ -490,7 +490,7 @@ async fn a_restored_shard_is_served_before_it_is_durable_and_restored_anew_after
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restored_shard_that_cannot_be_synced_is_given_up_and_restored_anew() {
+async fn a_restored_shard_that_cannot_be_synced_is_given_up_and_restored_again() {
     let scenario = FailScenario::setup();
     let (shared, origin) = (TempDir::new().unwrap(), origin());
     let id = indexed_and_released(&shared, &origin).await;

@@ -58,17 +58,18 @@ async fn forge_descriptions_apply_to_repositories_and_their_parts() {
     let databases = Databases::new().await;
     for catalog in databases.open().await {
         let forge = catalog.connect(&forge(false)).await.unwrap().0.id;
-        let told = connected(&["cli", "web"]);
-        catalog.record_connected(forge, std::slice::from_ref(&told), true).await.unwrap();
+        let recorded = connected(&["cli", "web"]);
+        catalog.record_connected(forge, std::slice::from_ref(&recorded), true).await.unwrap();
         let pending = catalog.pending_connected(None, 10).await.unwrap().remove(0);
-        assert_eq!(pending.connected, told);
-        let app = NewRepository { url_key: told.url.clone(), ..new(&told.name, &told.url) };
+        assert_eq!(pending.connected, recorded);
+        let app =
+            NewRepository { url_key: recorded.url.clone(), ..new(&recorded.name, &recorded.url) };
         let id = app.id;
         assert!(catalog.reserve(&pending, id).await.unwrap());
         let repository = inserted(&catalog, &app).await.repository;
         assert_eq!(
             (&repository.topics, &repository.description),
-            (&told.topics, &told.description)
+            (&recorded.topics, &recorded.description)
         );
         catalog.mark_applied(&pending, Some((id, true)), None).await.unwrap();
         assert_eq!(catalog.pending_connected(None, 10).await.unwrap(), []);

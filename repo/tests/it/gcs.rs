@@ -154,11 +154,11 @@ fn respond(request: &Request, body: Vec<u8>, state: &mut Bucket) -> Answer {
         let (status, content) = in_parts(request, (key, query), body, state);
         return (status, headers(), content.into_bytes());
     }
-    let there = state.objects.get(&request.target);
+    let stored = state.objects.get(&request.target);
     match request.method.as_str() {
         "PUT" => {
             let only_new = request.headers.get("x-goog-if-generation-match");
-            if only_new.is_some_and(|generation| generation == "0") && there.is_some() {
+            if only_new.is_some_and(|generation| generation == "0") && stored.is_some() {
                 return (412, headers(), Vec::new());
             }
             state.objects.insert(request.target.clone(), body);
@@ -167,15 +167,15 @@ fn respond(request: &Request, body: Vec<u8>, state: &mut Bucket) -> Answer {
             (if lost { 503 } else { 200 }, headers(), Vec::new())
         }
         "GET" if request.target.starts_with('?') => (200, headers(), listing(request, state)),
-        "GET" | "HEAD" => match (there, request.headers.get("range")) {
+        "GET" | "HEAD" => match (stored, request.headers.get("range")) {
             (None, _) => (404, headers(), Vec::new()),
             (Some(content), None) => (200, headers(), content.clone()),
             (Some(content), Some(range)) => {
                 let (start, end) = range.trim_start_matches("bytes=").split_once('-').unwrap();
                 let (start, end): (usize, usize) = (start.parse().unwrap(), end.parse().unwrap());
                 let mut headers = headers();
-                let told = format!("bytes {start}-{end}/{}", content.len());
-                headers.push(("Content-Range", told));
+                let content_range = format!("bytes {start}-{end}/{}", content.len());
+                headers.push(("Content-Range", content_range));
                 (206, headers, content[start..=end].to_vec())
             }
         },
@@ -292,7 +292,7 @@ async fn manifests_and_claims_are_written_only_where_there_are_none() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upload_that_cannot_be_completed_is_begun_anew() {
+async fn an_upload_that_cannot_be_completed_is_restarted() {
     for (refusal, attempts) in [((404, "NoSuchUpload"), 2), ((400, "SomethingElse"), 4)] {
         let (server, folder) = (Server::start(), TempDir::new().unwrap());
         let cold = server.open(&folder, 1000);

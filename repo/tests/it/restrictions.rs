@@ -93,15 +93,15 @@ async fn a_restriction_applies_to_every_url_and_connection_until_the_forge_ends_
         // A new repository takes the name, and the deletion of the first one is recorded last.
         let again = ForgeRepository { forge_id: "8".to_owned(), ..private(r#"["eve"]"#) };
         let gone = ForgeRepository { wanted: false, ..private("[]") };
-        for told in [again, gone] {
-            catalog.record_connected(acme.id, &[told], true).await.unwrap();
+        for update in [again, gone] {
+            catalog.record_connected(acme.id, &[update], true).await.unwrap();
         }
         assert_eq!(readers(&catalog, app).await, names(&["eve"]));
 
         // Another connection does not read permissions, and the first connection is removed.
         let all = forge(&catalog, "", false).await;
-        let untold = ForgeRepository { readers: None, ..private("") };
-        catalog.record_connected(all.id, &[untold], true).await.unwrap();
+        let unknown_readers = ForgeRepository { readers: None, ..private("") };
+        catalog.record_connected(all.id, &[unknown_readers], true).await.unwrap();
         let before = catalog.readers_version().await.unwrap();
         catalog.disconnect(acme.id).await.unwrap();
         assert_ne!(catalog.readers_version().await.unwrap(), before);

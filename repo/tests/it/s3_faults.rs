@@ -151,8 +151,8 @@ async fn expired_credentials_fail_at_once_and_new_ones_work() {
     let text = error.to_string();
     assert!(text.contains("ExpiredToken") && text.contains("check the credentials"), "{text}");
     assert!(started.elapsed() < Duration::from_secs(5));
-    let trouble = cold.ongoing_failure().unwrap();
-    assert_eq!(trouble.action, ColdAction::List);
+    let failure = cold.ongoing_failure().unwrap();
+    assert_eq!(failure.action, ColdAction::List);
     let (requests, _) = proxy.set_fault(ProxyFault::Nothing);
     assert!(requests <= 2, "{requests}: asking again does not help");
     cold.upload(&mut fence, files.path(), 1, quiet()).await.unwrap();

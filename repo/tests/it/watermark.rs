@@ -14,9 +14,9 @@ async fn a_nearly_full_disk_stops_fetching_and_indexing_until_there_is_room() {
     let node = Node::new();
     let used = Arc::new(AtomicU64::new(50));
     let mut config = node.config();
-    let told = used.clone();
+    let reported = used.clone();
     config.disk = DiskProbe::new(move |_| {
-        Ok(DiskSpace { total: 100, free: 100 - told.load(Ordering::Acquire) })
+        Ok(DiskSpace { total: 100, free: 100 - reported.load(Ordering::Acquire) })
     });
     config.disk_critical_percent = 90;
     config.disk_look_every = Duration::from_millis(5);
