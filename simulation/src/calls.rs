@@ -95,8 +95,8 @@ pub struct Calls {
 impl Calls {
     /// Call numbers start at a different value after each restart, so that answers to the previous
     /// process are ignored.
-    pub fn new(me: usize, life: u64, link: Arc<Link>) -> Arc<Self> {
-        Arc::new(Self { me, link, waiting: Mutex::new((life << 32, Waiting::new())) })
+    pub fn new(me: usize, generation: u64, link: Arc<Link>) -> Arc<Self> {
+        Arc::new(Self { me, link, waiting: Mutex::new((generation << 32, Waiting::new())) })
     }
 
     fn send(&self, to: usize, kind: Kind, method: Method, call: u64, body: &[u8]) {

@@ -60,7 +60,7 @@ pub fn take_panic() -> Option<String> {
 pub struct NodeSlot {
     pub machine: Machine,
     /// The running node, once it takes part in the cluster.
-    pub life: Arc<Mutex<Option<RunningNode>>>,
+    pub process: Arc<Mutex<Option<RunningNode>>>,
     known: Arc<Mutex<KnownClaim>>,
     /// How long the node stays down after an orderly stop, if one was requested.
     pub ending: Option<Duration>,
@@ -132,7 +132,7 @@ impl Cluster {
             let token = rng.next_u64();
             NodeSlot {
                 machine: Machine::new(link, path, rng.fork()),
-                life: shared(None),
+                process: shared(None),
                 known: shared(KnownClaim { token, claim: None }),
                 ending: None,
                 group: 0,
@@ -181,18 +181,18 @@ impl Cluster {
                 self.start(number)?;
             }
             self.slots[number].machine.tick(self.now, TICK);
-            let has_ended = |life: RunningNode| life.ending.is(ShutdownPhase::Ended);
+            let has_ended = |process: RunningNode| process.ending.is(ShutdownPhase::Ended);
             if let Some(down) = self.slots[number].ending
-                && cloned(&self.slots[number].life).is_some_and(has_ended)
+                && cloned(&self.slots[number].process).is_some_and(has_ended)
             {
                 self.checker.log(|| format!("node {number} has ended"));
                 self.crash(number, down, false)?;
             }
         }
-        for (number, life) in self.running_nodes() {
-            let is_past = life.router.map().incarnation() > life.consensus.incarnation();
+        for (number, process) in self.running_nodes() {
+            let is_past = process.router.map().incarnation() > process.consensus.incarnation();
             if is_past
-                && life.consensus.has_been_member()
+                && process.consensus.has_been_member()
                 && self.slots[number].machine.is_running()
             {
                 self.checker.log(|| format!("node {number} hears of a newer group, and restarts"));
@@ -211,16 +211,16 @@ impl Cluster {
         let election = self.rng.millis(600, 1_200);
         let place = &mut self.slots[number];
         let machine = &mut place.machine;
-        machine.life += 1;
+        machine.generation += 1;
         // A node discards the Raft state of an earlier group.
         if place.group < self.recoveries {
             (place.group, machine.disk) = (self.recoveries, Disk::default());
         }
-        let (life, latency) = (machine.life, Arc::clone(&machine.latency));
-        self.checker.log(|| format!("node {number} starts, life {life}"));
+        let (generation, latency) = (machine.generation, Arc::clone(&machine.latency));
+        self.checker.log(|| format!("node {number} starts, life {generation}"));
         let setup = Setup {
             number,
-            life,
+            generation,
             size: self.size,
             disk: machine.disk.clone(),
             latency,
@@ -239,7 +239,7 @@ impl Cluster {
             ),
             checker: Arc::clone(&self.checker),
         };
-        machine.start(node::run(setup, Arc::clone(&place.life)))
+        machine.start(node::run(setup, Arc::clone(&place.process)))
     }
 
     /// Cuts a node's power for some time, and erases its disks if `with_disks` is set.
@@ -250,8 +250,8 @@ impl Cluster {
         let place = &mut self.slots[number];
         place.machine.crash(self.now + down);
         (place.maps, place.ending) = (None, None);
-        let life = place.life.lock().take();
-        drop(life);
+        let process = place.process.lock().take();
+        drop(process);
         if with_disks {
             place.machine.lose_disks()?;
             let token = self.rng.next_u64();
@@ -265,13 +265,13 @@ impl Cluster {
         self.crash(number, RESTART, false)?;
         let place = &self.slots[number];
         let claim = place.known.lock().claim.clone();
-        let heard = self.running_nodes().into_iter().map(|(_, life)| life.router.map());
+        let newest_map = self.running_nodes().into_iter().map(|(_, process)| process.router.map());
         let name = network::host_name(number);
         let survivor = Survivor {
             node: RaftNode { name: name.parse()?, address: name.clone() },
             disk: place.machine.disk.clone(),
             claim: claim.context("the node knows no cluster")?,
-            heard: heard.max_by_key(|map| map.version()),
+            newest_map: newest_map.max_by_key(|map| map.version()),
             number: self.recoveries + 1,
             epochs: self.tables.epochs(),
             bucket: Arc::clone(&self.bucket),
@@ -287,24 +287,24 @@ impl Cluster {
     /// Asks a node to stop, and starts it again some time after that.
     pub fn end(&mut self, number: usize, down: Duration) {
         let place = &mut self.slots[number];
-        if let Some(life) = cloned(&place.life) {
-            life.ending.ask();
+        if let Some(process) = cloned(&place.process) {
+            process.ending.ask();
             place.ending = Some(down);
         }
     }
 
     pub fn running_nodes(&self) -> Vec<(usize, RunningNode)> {
-        let lives = self.slots.iter().enumerate();
-        lives.filter_map(|(number, place)| Some((number, cloned(&place.life)?))).collect()
+        let processes = self.slots.iter().enumerate();
+        processes.filter_map(|(number, place)| Some((number, cloned(&place.process)?))).collect()
     }
 
     fn check_invariants(&mut self) {
-        for (number, life) in self.running_nodes() {
+        for (number, process) in self.running_nodes() {
             if !self.slots[number].machine.is_running() {
                 continue;
             }
             let name = network::host_name(number);
-            let maps = [life.router.map(), life.consensus.map()];
+            let maps = [process.router.map(), process.consensus.map()];
             let place = &mut self.slots[number];
             for (at, map) in maps.iter().enumerate() {
                 if place.maps.as_ref().is_none_or(|seen| !Arc::ptr_eq(&seen[at], map)) {
@@ -317,13 +317,13 @@ impl Cluster {
                 self.checker.fail(format!("{name} goes by an older shard map than before"));
             }
             place.maps = Some(maps);
-            let status = life.consensus.status();
+            let status = process.consensus.status();
             place.term = status.term;
             if status.is_leader() {
                 self.checker.observe_leader(status.term, status.raft_id.0);
             }
-            if let Some((index, term, disk)) = life.consensus.last_applied() {
-                let group = life.consensus.incarnation();
+            if let Some((index, term, disk)) = process.consensus.last_applied() {
+                let group = process.consensus.incarnation();
                 self.checker.observe_applied(&name, (group, index), (term, disk.0));
             }
             if let Some(why) = status.stopped {
@@ -334,8 +334,8 @@ impl Cluster {
 
     /// Describes a reason why the cluster has not settled yet, if there is one.
     pub fn unsettled(&self) -> Option<String> {
-        let lives = self.running_nodes();
-        if lives.len() < self.slots.len() {
+        let processes = self.running_nodes();
+        if processes.len() < self.slots.len() {
             return Some("not all nodes take part".to_owned());
         }
         if self.slots.iter().any(|place| place.ending.is_some()) {
@@ -344,7 +344,7 @@ impl Cluster {
         if self.clients.are_busy() {
             return Some("clients wait for answers".to_owned());
         }
-        let maps: Vec<_> = lives.iter().map(|(_, life)| life.router.map()).collect();
+        let maps: Vec<_> = processes.iter().map(|(_, process)| process.router.map()).collect();
         let versions: Vec<u64> = maps.iter().map(|map| map.version()).collect();
         let map = maps.first()?;
         if versions.iter().any(|version| *version != map.version()) {
@@ -356,12 +356,13 @@ impl Cluster {
         }
         for (number, shard) in (0u32..).zip(map.shards()) {
             let owner = shard.owner.as_ref().map(crate::calls::number_of);
-            let life = owner.and_then(|owner| lives.iter().find(|(number, _)| *number == owner));
-            let served = life.and_then(|(_, life)| life.host.writes(number));
+            let process =
+                owner.and_then(|owner| processes.iter().find(|(number, _)| *number == owner));
+            let served = process.and_then(|(_, process)| process.host.writes(number));
             if served != Some(shard.epoch.0) {
                 return Some(format!("shard {number} is not served: {shard:?}"));
             }
-            if let Some(left) = self.unsettled_copies(number, shard, &lives) {
+            if let Some(left) = self.unsettled_copies(number, shard, &processes) {
                 return Some(left);
             }
             let planned = self.tables.rows(number).planned;
@@ -372,7 +373,8 @@ impl Cluster {
         if let Some(left) = self.unbalanced(map) {
             return Some(left);
         }
-        let statuses: Vec<_> = lives.iter().map(|(_, life)| life.consensus.status()).collect();
+        let statuses: Vec<_> =
+            processes.iter().map(|(_, process)| process.consensus.status()).collect();
         let leads = statuses.iter().filter(|status| status.is_leader());
         match leads.max_by_key(|status| status.term) {
             None => {
@@ -390,23 +392,26 @@ impl Cluster {
     /// Returns what is still missing after `count` nodes were asked to stop: they must have
     /// stopped, and the others must serve all shards and have a leader.
     pub fn pending_takeover(&self, count: usize) -> Option<String> {
-        let lives = self.running_nodes();
-        if lives.len() + count > self.slots.len() {
+        let processes = self.running_nodes();
+        if processes.len() + count > self.slots.len() {
             return Some("they have not ended".to_owned());
         }
-        let leads = lives.iter().map(|(_, life)| life.consensus.status()).any(|status| {
+        let leads = processes.iter().map(|(_, process)| process.consensus.status()).any(|status| {
             let is_confirmed = status.quorum_ack_millis.is_some_and(|millis| millis < 1_000);
             status.is_leader() && (is_confirmed || status.voters.len() == 1)
         });
         if !leads {
             return Some("the others have no leader".to_owned());
         }
-        let map =
-            lives.iter().map(|(_, life)| life.router.map()).max_by_key(|map| map.version())?;
+        let map = processes
+            .iter()
+            .map(|(_, process)| process.router.map())
+            .max_by_key(|map| map.version())?;
         (0u32..).zip(map.shards()).find_map(|(number, shard)| {
             let owner = shard.owner.as_ref().map(crate::calls::number_of);
-            let life = owner.and_then(|owner| lives.iter().find(|(number, _)| *number == owner));
-            let served = life.and_then(|(_, life)| life.host.writes(number));
+            let process =
+                owner.and_then(|owner| processes.iter().find(|(number, _)| *number == owner));
+            let served = process.and_then(|(_, process)| process.host.writes(number));
             (served != Some(shard.epoch.0))
                 .then(|| format!("shard {number} is not served: {shard:?}"))
         })
@@ -429,7 +434,7 @@ impl Cluster {
         &self,
         number: u32,
         shard: &Shard,
-        lives: &[(usize, RunningNode)],
+        processes: &[(usize, RunningNode)],
     ) -> Option<String> {
         if shard.replicas.len() + 1 != self.size.copies {
             return Some(format!(
@@ -437,13 +442,13 @@ impl Cluster {
                 self.size.copies
             ));
         }
-        let life_of = |name: &NodeName| {
+        let process_of = |name: &NodeName| {
             let wanted = crate::calls::number_of(name);
-            lives.iter().find(|(number, _)| *number == wanted).map(|(_, life)| life)
+            processes.iter().find(|(number, _)| *number == wanted).map(|(_, process)| process)
         };
-        let owned = shard.owner.as_ref().and_then(life_of)?.host.documents(number);
+        let owned = shard.owner.as_ref().and_then(process_of)?.host.documents(number);
         let is_behind = |name: &&NodeName| {
-            let copy = life_of(name).and_then(|life| life.host.copy_of(number));
+            let copy = process_of(name).and_then(|process| process.host.copy_of(number));
             copy != owned.clone().map(|documents| (shard.epoch.0, documents))
         };
         let behind = shard.replicas.iter().find(is_behind)?;

@@ -69,7 +69,7 @@ pub enum MachineState {
 
 pub struct Machine {
     /// Number of starts.
-    pub life: u64,
+    pub generation: u64,
     pub state: MachineState,
     pub link: Arc<Link>,
     pub disk: Disk,
@@ -86,7 +86,7 @@ impl Machine {
     pub fn new(link: Arc<Link>, folder: PathBuf, mut rng: Random) -> Self {
         let latency = DiskLatency::new(rng.fork(), NORMAL_DISK_LATENCY);
         Self {
-            life: 0,
+            generation: 0,
             state: MachineState::Down { until: Duration::ZERO },
             link,
             disk: Disk::default(),

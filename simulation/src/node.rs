@@ -53,7 +53,7 @@ pub struct Size {
 pub struct Setup {
     pub number: usize,
     /// Grows with each start.
-    pub life: u64,
+    pub generation: u64,
     pub size: Size,
     pub disk: Disk,
     pub latency: Arc<DiskLatency>,
@@ -125,14 +125,14 @@ fn name_of(number: usize) -> NodeName {
 
 /// Runs a node until it crashes or stops. `begun` is set once the node takes part in the cluster.
 pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
-    let Setup { number, life, size, checker, .. } = &setup;
+    let Setup { number, generation, size, checker, .. } = &setup;
     let name = name_of(*number);
     let cold = match ColdStorage::over(Arc::clone(&setup.store) as _, "", limits()) {
         Ok(cold) => cold,
         Err(error) => return checker.fail(format!("cold storage cannot be opened: {error}")),
     };
     let heartbeats = Heartbeats::new(name.clone(), HEARTBEAT_TIMEOUT);
-    let calls = Calls::new(*number, *life, Arc::clone(&setup.link));
+    let calls = Calls::new(*number, *generation, Arc::clone(&setup.link));
     let (claim, is_founder) = claim(&setup, &cold).await;
     // A recreated group already has its map.
     let is_founder = is_founder && setup.incarnation == 0;
@@ -194,14 +194,21 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
             router: Arc::clone(&running.router),
             proposals: Arc::clone(running.supervisor.proposals()),
         },
-        life: running.clone(),
+        process: running.clone(),
         calls: Arc::clone(&calls),
         heartbeats: Arc::clone(&heartbeats),
     };
     *begun.lock() = Some(running.clone());
     checker.log(|| format!("{name} takes part as disk {}", running.consensus.raft_id()));
     let seen = Arc::clone(&heartbeats);
-    tokio::spawn(beat(*number, *life, size.nodes, running.clone(), Arc::clone(&calls), heartbeats));
+    tokio::spawn(beat(
+        *number,
+        *generation,
+        size.nodes,
+        running.clone(),
+        Arc::clone(&calls),
+        heartbeats,
+    ));
     tokio::spawn(shutdown::run(running.clone(), *number, Arc::clone(checker)));
     tokio::spawn(work(Arc::clone(&running.host)));
     running.host.start();
@@ -245,10 +252,10 @@ async fn claim(setup: &Setup, cold: &ColdStorage) -> (ClusterClaim, bool) {
 }
 
 /// Deliberate bug: founds the Raft group based on the gossip view.
-async fn found_if_first(life: RunningNode, heartbeats: Arc<Heartbeats>) {
+async fn found_if_first(process: RunningNode, heartbeats: Arc<Heartbeats>) {
     sleep(4 * INTERVAL).await;
-    if heartbeats.peers().keys().next() == Some(life.router.me()) {
-        found(life.consensus).await;
+    if heartbeats.peers().keys().next() == Some(process.router.me()) {
+        found(process.consensus).await;
     }
 }
 
@@ -262,7 +269,7 @@ async fn beat(
     number: usize,
     generation: u64,
     nodes: usize,
-    life: RunningNode,
+    process: RunningNode,
     calls: Arc<Calls>,
     heartbeats: Arc<Heartbeats>,
 ) {
@@ -272,16 +279,17 @@ async fn beat(
     loop {
         ticks.tick().await;
         heartbeat += 1;
-        let serving = life.host.serving().into_keys().map(|shard| (shard, 1)).collect();
+        let serving = process.host.serving().into_keys().map(|shard| (shard, 1)).collect();
         let message = heartbeats.beat(NodeReport {
             generation,
             heartbeat,
-            raft_id: life.consensus.raft_id().0,
-            electorate: Some(life.consensus.status().electorate).filter(|known| known.is_settled),
+            raft_id: process.consensus.raft_id().0,
+            electorate: Some(process.consensus.status().electorate)
+                .filter(|known| known.is_settled),
             ready: true,
-            draining: life.ending.is(ShutdownPhase::Draining),
-            left: life.ending.is(ShutdownPhase::Left),
-            map_version: life.router.map().version(),
+            draining: process.ending.is(ShutdownPhase::Draining),
+            left: process.ending.is(ShutdownPhase::Left),
+            map_version: process.router.map().version(),
             serving,
         });
         for other in (0..nodes).filter(|other| *other != number) {
@@ -324,7 +332,7 @@ pub struct Move {
 
 struct Node {
     answers: ControlService,
-    life: RunningNode,
+    process: RunningNode,
     calls: Arc<Calls>,
     heartbeats: Arc<Heartbeats>,
 }
@@ -332,10 +340,10 @@ struct Node {
 impl Node {
     /// Forwards a request to the shard's owner. If the owner has changed, tries again with a newer map.
     async fn route(&self, asked: ShardRequest) -> Result<ShardResponse, String> {
-        let version = self.life.router.map().version();
+        let version = self.process.router.map().version();
         match self.route_once(asked).await {
             Err(why) if why.contains("stale epoch") => {
-                let newer = self.life.router.refresh(version + 1, FORWARD_DEADLINE).await;
+                let newer = self.process.router.refresh(version + 1, FORWARD_DEADLINE).await;
                 newer.map_err(|error| error.to_string())?;
                 self.route_once(asked).await
             }
@@ -344,14 +352,14 @@ impl Node {
     }
 
     async fn route_once(&self, asked: ShardRequest) -> Result<ShardResponse, String> {
-        let owner = self.life.router.owner(ShardId(asked.shard));
+        let owner = self.process.router.owner(ShardId(asked.shard));
         if asked.document.is_some() {
             let owner = owner.map_err(|error| error.to_string())?;
             return self
                 .ask(&owner.target, ShardRequest { epoch: Some(owner.epoch.0), ..asked })
                 .await;
         }
-        let (mut holders, epoch) = self.life.router.holders(ShardId(asked.shard));
+        let (mut holders, epoch) = self.process.router.holders(ShardId(asked.shard));
         if asked.hedges {
             let is_owner = |target: &Target| {
                 owner.as_ref().is_ok_and(|owner| owner.target.name == target.name)
@@ -370,7 +378,7 @@ impl Node {
     }
 
     async fn ask(&self, target: &Target, asked: ShardRequest) -> Result<ShardResponse, String> {
-        if target.name == *self.life.router.me() {
+        if target.name == *self.process.router.me() {
             return self.own(asked).await;
         }
         let method = match asked.document {
@@ -387,16 +395,16 @@ impl Node {
     async fn own(&self, asked: ShardRequest) -> Result<ShardResponse, String> {
         let epoch = asked.epoch.ok_or("no epoch is named")?;
         if let Some(document) = asked.document {
-            self.life.host.add(Fence { shard: asked.shard, epoch }, document).await?;
+            self.process.host.add(Fence { shard: asked.shard, epoch }, document).await?;
             return Ok(ShardResponse {
                 epoch: Some(epoch),
                 documents: Vec::new(),
                 is_complete: true,
             });
         }
-        let map = self.life.router.map();
+        let map = self.process.router.map();
         let newest = map.shard(ShardId(asked.shard)).map_or(0, |shard| shard.epoch.0).max(epoch);
-        let found = self.life.host.read(asked.shard, newest).await?;
+        let found = self.process.host.read(asked.shard, newest).await?;
         let documents = found.documents.into_iter().collect();
         Ok(ShardResponse { epoch: found.epoch, documents, is_complete: found.is_complete })
     }
@@ -405,7 +413,7 @@ impl Node {
 impl Node {
     /// Moves a shard, like `node::cluster::operations`. A move to the current owner cancels the one in progress.
     async fn move_shard(&self, Move { shard, to }: Move) -> Result<String, String> {
-        let (map, shard, to) = (self.life.router.map(), ShardId(shard), name_of(to));
+        let (map, shard, to) = (self.process.router.map(), ShardId(shard), name_of(to));
         let now = map.shard(shard).ok_or("there is no such shard")?;
         let stays = now.moving_to.is_some() && now.owner.as_ref() == Some(&to);
         let seen = now.epoch;

@@ -27,7 +27,7 @@ pub struct Survivor {
     pub disk: Disk,
     pub claim: ClusterClaim,
     /// The newest shard map of a running node.
-    pub heard: Option<Arc<ShardMap>>,
+    pub newest_map: Option<Arc<ShardMap>>,
     pub number: u32,
     pub epochs: BTreeMap<u32, u64>,
     pub bucket: Bucket,
@@ -35,7 +35,7 @@ pub struct Survivor {
 
 impl Survivor {
     pub fn recover(self) -> anyhow::Result<Disk> {
-        let Self { node, disk, claim, heard, number, epochs, bucket } = self;
+        let Self { node, disk, claim, newest_map, number, epochs, bucket } = self;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
         let made = Disk::default();
         let open = |disk: &Disk| -> anyhow::Result<RaftDisk> {
@@ -45,8 +45,8 @@ impl Survivor {
         runtime.block_on(async {
             let remains = old.remains(claim.cluster, claim.shards).await?;
             let on_disk = remains.as_ref().and_then(|remains| remains.map.clone());
-            let heard = heard.map(|map| ShardMap::clone(&map));
-            let known = on_disk.into_iter().chain(heard).max_by_key(ShardMap::version);
+            let newest_map = newest_map.map(|map| ShardMap::clone(&map));
+            let known = on_disk.into_iter().chain(newest_map).max_by_key(ShardMap::version);
             let cold = ColdStorage::over(bucket, "", ColdLimits::default())?;
             let mut highest: BTreeMap<ShardId, Epoch> = BTreeMap::new();
             for (shard, epoch) in epochs.into_iter().chain(cold.highest_epochs().await?) {

@@ -139,19 +139,19 @@ fn leave_together(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()>
     // All stop at the same moment, or one after another.
     let apart = if rng.permille(333) { 0 } else { rng.between(1, 4_000) };
     let begun = cluster.now;
-    let mut leavers: Vec<(Duration, usize)> =
+    let mut leaving: Vec<(Duration, usize)> =
         (0..count).map(|number| (begun + rng.millis(0, apart), (first + number) % nodes)).collect();
-    let names = leavers.iter().map(|(_, node)| host_name(*node)).collect::<Vec<_>>().join(", ");
+    let names = leaving.iter().map(|(_, node)| host_name(*node)).collect::<Vec<_>>().join(", ");
     cluster.checker.log(|| format!("{names} leave within {apart} ms"));
     while cluster.checker.failure().is_none() {
         let now = cluster.now;
-        let (due, later) = leavers.into_iter().partition(|(at, _)| *at <= now);
-        leavers = later;
+        let (due, later) = leaving.into_iter().partition(|(at, _)| *at <= now);
+        leaving = later;
         let due: Vec<(Duration, usize)> = due;
         due.into_iter().for_each(|(_, node)| cluster.end(node, FOREVER));
         cluster.step()?;
         let left = cluster.pending_takeover(count);
-        if leavers.is_empty() && left.is_none() {
+        if leaving.is_empty() && left.is_none() {
             break;
         }
         if now >= begun + TAKEOVER_TIMEOUT {
@@ -289,7 +289,8 @@ impl FaultInjector {
             return Ok(());
         }
         let term = place.term;
-        let leads = cloned(&place.life).is_some_and(|life| life.consensus.status().is_leader());
+        let leads =
+            cloned(&place.process).is_some_and(|process| process.consensus.status().is_leader());
         if leads {
             self.at_votes = Some((node, left, term));
         } else {
@@ -305,7 +306,7 @@ impl FaultInjector {
         let Some(node) = self.at_work else { return };
         let now = cluster.now;
         let place = &mut cluster.slots[node];
-        let is_at_work = cloned(&place.life).is_some_and(|life| life.host.is_at_work());
+        let is_at_work = cloned(&place.process).is_some_and(|process| process.host.is_at_work());
         if place.machine.is_running() && is_at_work {
             let lasts = HEARTBEAT_TIMEOUT + self.rng.millis(1_000, 5_000);
             place.machine.pause(now, now + lasts);
@@ -381,10 +382,10 @@ fn end(fault: &Fault, cluster: &mut Cluster) {
 /// Returns the leader and the other two voters, if all three run and agree on the voters, and a majority has just
 /// confirmed the leader.
 fn healthy_voters(cluster: &Cluster) -> Option<(usize, (usize, usize))> {
-    let lives = cluster.running_nodes().into_iter();
-    let running = lives.filter(|(number, _)| cluster.slots[*number].machine.is_running());
+    let nodes = cluster.running_nodes().into_iter();
+    let running = nodes.filter(|(number, _)| cluster.slots[*number].machine.is_running());
     let statuses: Vec<(usize, Status)> =
-        running.map(|(number, life)| (number, life.consensus.status())).collect();
+        running.map(|(number, process)| (number, process.consensus.status())).collect();
     let is_confirmed = |status: &Status| {
         status.is_leader() && status.quorum_ack_millis.is_some_and(|millis| millis < 500)
     };

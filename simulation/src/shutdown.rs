@@ -46,15 +46,15 @@ impl Shutdown {
     }
 }
 
-pub async fn run(life: RunningNode, number: usize, checker: Arc<Checker>) {
-    let ending = Arc::clone(&life.ending);
+pub async fn run(process: RunningNode, number: usize, checker: Arc<Checker>) {
+    let ending = Arc::clone(&process.ending);
     ending.asked.notified().await;
     ending.set(ShutdownPhase::Draining);
-    let drained = life.supervisor.drain(DRAIN_DEADLINE).await;
+    let drained = process.supervisor.drain(DRAIN_DEADLINE).await;
     checker.log(|| format!("node {number} has drained: {drained:?}"));
     ending.set(ShutdownPhase::Left);
     // Wait until the departure has been gossiped.
     sleep(2 * INTERVAL).await;
-    life.consensus.shutdown().await;
+    process.consensus.shutdown().await;
     ending.set(ShutdownPhase::Ended);
 }
