@@ -8,7 +8,7 @@ use crate::forges::{Forge, Hook, soon, succeeded};
 use crate::harness::{Server, ServerOptions};
 
 /// Sets the issues that the forge returns for a repository.
-fn tell_issues(forge: &Forge, repository: &str, issues: &[Value]) {
+fn set_issues(forge: &Forge, repository: &str, issues: &[Value]) {
     let list = format!("/api/v1/repos/{repository}/issues");
     forge.host.tell(&list, Some(json!(issues)));
     for one in issues {
@@ -24,7 +24,7 @@ fn issue(number: u32, title: &str, author: &str, label: &str) -> Value {
     })
 }
 
-fn tell_user(forge: &Forge, login: &str, name: &str, description: &str) {
+fn set_user(forge: &Forge, login: &str, name: &str, description: &str) {
     let user = json!({"login": login, "full_name": name, "description": description, "visibility": "public"});
     forge.host.tell(&format!("/api/v1/users/{login}"), Some(user));
 }
@@ -43,27 +43,27 @@ fn found(guarded: &Guarded, token: &str, query: &str) -> (Vec<String>, String) {
 }
 
 #[test]
-fn whoever_finds_a_repository_finds_its_people() {
+fn readers_of_a_repository_find_its_people() {
     let forge = Forge::start();
     let guarded = Guarded::start_with(&[PLAIN, "git.allow_private_addresses=true"]);
     forge.add_credential(&guarded.server, ADMINISTRATOR);
     let profile =
         json!({"full_name": "Acme Tools", "description": "Planners", "visibility": "public"});
     forge.host.tell("/api/v1/orgs/acme", Some(profile));
-    tell_user(&forge, "ann", "Ann Lee", "Writes parsers");
-    tell_user(&forge, "bob", "Bob", "");
-    tell_user(&forge, "eve", "Eve Stone", "Keeps vaults");
-    tell_user(&forge, "mallory", "", "Also keeps vaults");
+    set_user(&forge, "ann", "Ann Lee", "Writes parsers");
+    set_user(&forge, "bob", "Bob", "");
+    set_user(&forge, "eve", "Eve Stone", "Keeps vaults");
+    set_user(&forge, "mallory", "", "Also keeps vaults");
     let shown_to = |repository: &str, names: &[&str]| {
         let names: Vec<Value> = names.iter().map(|name| json!({"login": name})).collect();
         forge.host.tell(&format!("/api/v1/repos/{repository}/collaborators"), Some(json!(names)));
     };
     shown_to("acme/app", &["ann", "bob"]);
     shown_to("acme/secret", &["bob"]);
-    tell_issues(&forge, "acme/app", &[issue(1, "Panic", "Ann", "bug")]);
+    set_issues(&forge, "acme/app", &[issue(1, "Panic", "Ann", "bug")]);
     let mut hidden = issue(2, "Vault", "eve", "hush");
     hidden["comments"] = json!(1);
-    tell_issues(&forge, "acme/secret", &[hidden]);
+    set_issues(&forge, "acme/secret", &[hidden]);
     let comment = json!({"body": "Me, too.", "created_at": "2026-02-02T03:04:05Z", "user": {"login": "mallory"}});
     forge.host.tell("/api/v1/repos/acme/secret/issues/2/comments", Some(json!([comment])));
     // A second repository with the same files.
@@ -117,10 +117,10 @@ fn all_kinds_are_one_list_whatever_its_pages_hold() {
     let forge = Forge::start();
     let server = Server::start_with(&ServerOptions::set(&[PLAIN]));
     forge.add_credential(&server, "");
-    tell_user(&forge, "ann", "Ann Lee", "Makes a plan");
+    set_user(&forge, "ann", "Ann Lee", "Makes a plan");
     let issues: Vec<Value> =
         (1..=5).map(|number| issue(number, &format!("Plan {number}"), "ann", "bug")).collect();
-    tell_issues(&forge, "acme/app", &issues);
+    set_issues(&forge, "acme/app", &issues);
     forge.has(&[forge.repository(1, "acme/app")]);
     succeeded(&server.cli(&["connect", &forge.url(), "--issues", "--wait"]));
 
@@ -170,7 +170,7 @@ fn issues_get_the_new_names_of_their_labels() {
     let labels = "/api/v1/repos/acme/app/labels";
     forge.host.tell(labels, Some(json!([{"id": 1, "name": "bug"}])));
     forge.host.tell("/api/v1/repos/acme/app/milestones", Some(json!([])));
-    tell_issues(&forge, "acme/app", &[issue(1, "Panic", "ann", "bug")]);
+    set_issues(&forge, "acme/app", &[issue(1, "Panic", "ann", "bug")]);
     forge.has(&[forge.repository(1, "acme/app")]);
     succeeded(&server.cli(&["connect", &forge.url(), "--issues", "--wait"]));
     soon("the issue is found", || server.paths("type:issue label:bug").len() == 1);

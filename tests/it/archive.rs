@@ -11,7 +11,7 @@ use crate::harness::{Cluster, Git, Reply, Request, SETTLED, Server, ServerOption
 
 const KILLS: u64 = 20;
 /// Maximum time in milliseconds between the start of a server and its kill.
-const LONGEST_LIFE: u64 = 500;
+const MAX_UPTIME: u64 = 500;
 
 /// Returns the git bundles of archived repositories in a local cold storage.
 fn bundles(cold: &Path) -> Vec<PathBuf> {
@@ -66,8 +66,8 @@ fn an_archived_repository_is_left_out_cloned_without_the_server_and_restored() {
         assert_eq!(server.paths("needle"), ["owner/other:a.txt"]);
         let answer = server.search("needle", "").json();
         assert_eq!(answer["complete"], true, "{answer}");
-        let told = notice(&answer).expect("an alert");
-        assert!(told.contains("owner/shop") && told.contains("repo restore"), "{told}");
+        let message = notice(&answer).expect("an alert");
+        assert!(message.contains("owner/shop") && message.contains("repo restore"), "{message}");
         for others in ["needle repo:owner/other", "needle -repo:owner/shop"] {
             assert_eq!(notice(&server.search(others, "").json()), None, "{others}");
         }
@@ -117,7 +117,7 @@ fn an_archived_repository_is_left_out_cloned_without_the_server_and_restored() {
 }
 
 #[test]
-fn every_node_tells_of_what_is_archived_and_another_owner_restores_it() {
+fn every_node_reports_an_archived_repository_and_another_owner_restores_it() {
     let git = Git::with_files("shop", &[("a.txt", b"needle\n")]);
     let mut cluster = Cluster::start(3, &[]);
     cluster.settled(0, 3);
@@ -133,7 +133,7 @@ fn every_node_tells_of_what_is_archived_and_another_owner_restores_it() {
             (&answer["complete"], answer["results"].as_array().unwrap().len()),
             (&true.into(), 0)
         );
-        assert!(notice(&answer).is_some_and(|told| told.contains("owner/shop")), "{answer}");
+        assert!(notice(&answer).is_some_and(|message| message.contains("owner/shop")), "{answer}");
     }
     let cold = cluster.data(0).parent().unwrap().join("cold");
     let verify = || run(&mut cluster.command_of(other, &["storage", "verify", "--full"]));
@@ -210,7 +210,7 @@ fn a_killed_server_ends_where_the_last_request_wanted_it() {
         assert!(kills <= 10 * KILLS, "only {done} requests: the test tests nothing");
         let server = Server::start_in(data.path(), &options);
         let address = server.address;
-        let life = Duration::from_millis(random.below(LONGEST_LIFE));
+        let uptime = Duration::from_millis(random.below(MAX_UPTIME));
         std::thread::scope(|scope| {
             let worker = scope.spawn(|| {
                 let mut asked = 0;
@@ -226,7 +226,7 @@ fn a_killed_server_ends_where_the_last_request_wanted_it() {
                 }
             });
             // The time is random on purpose, so there is no event to wait for.
-            std::thread::sleep(life);
+            std::thread::sleep(uptime);
             server.kill();
             done += worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         });
@@ -235,14 +235,14 @@ fn a_killed_server_ends_where_the_last_request_wanted_it() {
     let server = Server::start_in(data.path(), &options);
     let all = server.settled();
     let found = server.paths("needle");
-    let told = server.search("needle", "").json();
+    let searched = server.search("needle", "").json();
     for subject in &subjects {
         let one = all.iter().find(|one| one["name"] == subject.name.as_str()).unwrap();
         let is_archived = one["state"] == "archived";
         assert!(subject.is_archived.is_none_or(|wanted| wanted == is_archived), "{one}");
         assert_eq!(found.contains(&format!("{}:a.txt", subject.name)), !is_archived, "{one}");
-        let is_told = notice(&told).is_some_and(|told| told.contains(&subject.name));
-        assert_eq!(is_told, is_archived, "{one}");
+        let is_reported = notice(&searched).is_some_and(|message| message.contains(&subject.name));
+        assert_eq!(is_reported, is_archived, "{one}");
         if is_archived {
             let bundle = data.path().join("cold").join(one["archive"]["key"].as_str().unwrap());
             assert_eq!(clone(&bundle), subject.git.git(&["rev-parse", "HEAD"]).trim());

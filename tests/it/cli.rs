@@ -198,7 +198,7 @@ fn negated_words_need_no_quotes() {
 }
 
 #[test]
-fn binary_files_are_no_news() {
+fn binary_files_cause_no_notice() {
     let git = Git::with_files("art", &[("logo.png", b"\x89PNG\0\0"), ("a.txt", b"needle\n")]);
     let server = Server::start();
     server.add(&git.url());

@@ -152,13 +152,13 @@ fn src_search_streams_what_its_caller_may_find() {
     }
     let [hidden, missing] = ["secret", "nosuch"].map(|name| {
         let events = three.stream(&three.ann, &format!("repo:{name} needle"));
-        let told = events.into_iter().map(|(event, mut data)| {
+        let normalized = events.into_iter().map(|(event, mut data)| {
             if let Some(data) = data.as_object_mut() {
                 data.remove("durationMs");
             }
             format!("{event} {data}").replace("nosuch", "secret")
         });
-        told.collect::<Vec<_>>()
+        normalized.collect::<Vec<_>>()
     });
     assert_eq!(hidden, missing);
     for (token, status) in [("nonsense", 401), (three.ann.as_str(), 200)] {

@@ -147,7 +147,7 @@ fn too_many_searches_are_sent_away_and_the_rest_answered() {
 }
 
 #[test]
-fn a_node_whose_connections_are_all_taken_still_says_that_it_lives() {
+fn a_node_at_its_connection_limit_still_answers_liveness_probes() {
     let server = Server::start_with(&ServerOptions::set(&["http.max_connections=2"]));
     let taken = [(); 2].map(|()| {
         connection(server.address, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n", "\"alive\"")

@@ -118,11 +118,11 @@ fn a_store_on_which_the_last_writer_wins_is_refused_and_left_as_it_was() {
         "format": 1, "cluster": "01a2a084-a235-7771-ae9b-dec930bd743d", "shards": 32, "founder": 7,
         "founder_name": "two", "made_at": "2026-12-01T00:00:00Z",
     });
-    let there = BTreeMap::from([("cluster.json".to_owned(), claim.to_string().into_bytes())]);
-    *store.objects.lock().unwrap() = there.clone();
+    let stored = BTreeMap::from([("cluster.json".to_owned(), claim.to_string().into_bytes())]);
+    *store.objects.lock().unwrap() = stored.clone();
     let joining = store.node(folder.path());
     assert!(is_refused(&joining), "{joining:?}");
-    assert_eq!(store.objects(), there);
+    assert_eq!(store.objects(), stored);
     let known: Option<Value> = std::fs::read(folder.path().join("data/cluster/claim.json"))
         .ok()
         .and_then(|text| serde_json::from_slice(&text).ok());

@@ -16,7 +16,7 @@ const KILLS: u64 = 25;
 const REPOSITORIES: usize = 3;
 const FILES: usize = 40;
 /// Maximum time in milliseconds between the start of a server and its kill.
-const LONGEST_LIFE: u64 = 700;
+const MAX_UPTIME: u64 = 700;
 /// One of this many kills hits a server before it listens.
 const EARLY_EVERY: u64 = 5;
 
@@ -215,11 +215,11 @@ fn a_killed_server_continues_and_finds_what_a_fresh_one_does() {
         }
         let server = Server::start_in(data.path(), &options);
         let address = server.address;
-        let life = Duration::from_millis(random.below(LONGEST_LIFE));
+        let uptime = Duration::from_millis(random.below(MAX_UPTIME));
         std::thread::scope(|scope| {
             let worker = scope.spawn(|| work(&mut subjects, &mut random, address));
             // The time is random on purpose, so there is no event to wait for.
-            std::thread::sleep(life);
+            std::thread::sleep(uptime);
             server.kill();
             done += worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         });

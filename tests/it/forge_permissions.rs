@@ -141,7 +141,7 @@ fn a_private_repository_is_hidden_whatever_leads_to_it() {
 }
 
 #[test]
-fn a_repository_that_a_forge_does_not_tell_of_costs_no_other() {
+fn missing_permissions_of_one_repository_affect_no_other() {
     let people = People::start(&[]);
     let mut plans = people.repository(1, "acme/plans");
     plans["private"] = json!(false);
@@ -169,7 +169,7 @@ fn a_repository_that_a_forge_does_not_tell_of_costs_no_other() {
 }
 
 #[test]
-fn private_repositories_are_hidden_when_the_forge_tells_no_longer_who_may_read_them() {
+fn private_repositories_are_hidden_when_the_forge_stops_reporting_their_readers() {
     let people = People::start(&["forges.interval_seconds=1"]);
     people.forge.has(&[people.repository(1, "acme/app")]);
     people.connect(&["--permissions", "forge"]);
@@ -186,18 +186,19 @@ fn private_repositories_are_hidden_when_the_forge_tells_no_longer_who_may_read_t
 }
 
 #[test]
-fn who_finds_private_repositories_is_said_where_nobody_has_chosen_it() {
+fn a_notice_explains_the_default_permissions_of_private_repositories() {
     let people = People::start(&[]);
     people.forge.has(&[people.repository(1, "acme/app")]);
     let connect = |options: &[&str]| {
         let url = people.forge.url();
         people.guarded.cli(ADMINISTRATOR, &[&["connect", &url], options].concat())
     };
-    let said = connect(&[]).stderr;
+    let stderr = connect(&[]).stderr;
     assert!(
-        said.contains("everyone whom the policies allow") && said.contains("--permissions forge")
+        stderr.contains("everyone whom the policies allow")
+            && stderr.contains("--permissions forge")
     );
-    assert_eq!(said.lines().count(), 1, "{said}");
+    assert_eq!(stderr.lines().count(), 1, "{stderr}");
     for options in [["--permissions", "policies"], ["--permissions", "forge"]] {
         assert_eq!(connect(&options).stderr, "");
     }

@@ -29,14 +29,14 @@ fn new_and_deleted_repositories_are_seen_by_webhook_without_the_list() {
     forge.has(&[]);
     succeeded(&server.cli(&["connect", &forge.url(), "--wait"]));
     let hook = Hook::of(&server, &forge);
-    let tell = || hook.send(&server, "repository", r#"{"repository":{"id":2}}"#).status;
+    let notify = || hook.send(&server, "repository", r#"{"repository":{"id":2}}"#).status;
 
     forge.has(&[forge.repository(2, "acme/new")]);
     forge.host.tell(LIST, Some(json!("no list")));
-    assert_eq!(tell(), 202);
+    assert_eq!(notify(), 202);
     soon("the new one is found", || server.paths("plan") == ["acme/new:plan.txt"]);
     forge.host.tell("/api/v1/repositories/2", None);
-    assert_eq!(tell(), 202);
+    assert_eq!(notify(), 202);
     soon("it is gone", || server.paths("plan").is_empty());
 }
 

@@ -186,7 +186,7 @@ fn repositories_that_could_not_be_fetched_come_when_their_host_is_back() {
 }
 
 #[test]
-fn a_push_is_fetched_when_the_forge_tells_it_with_the_secret() {
+fn a_push_is_fetched_after_a_webhook_with_the_secret() {
     let forge = Forge::start();
     let server = Server::start_with(&ServerOptions::set(&[PLAIN]));
     forge.add_credential(&server, "");

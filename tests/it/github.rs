@@ -38,7 +38,7 @@ fn connected(api: &ApiHost) -> (Forge, Server) {
 }
 
 /// Sends a webhook message about an issue, signed as GitHub does.
-fn tell(server: &Server, api: &ApiHost, body: &str) {
+fn send_webhook(server: &Server, api: &ApiHost, body: &str) {
     let shown = server.cli(&["connect", "show", &api.url("acme"), "--json"]);
     let shown: Value = serde_json::from_str(succeeded(&shown)).unwrap();
     let text = |name: &str| shown["webhook"][name].as_str().unwrap();
@@ -68,12 +68,12 @@ fn issues_of_a_long_list_come_and_go() {
     // One issue is deleted, and GitHub sends a message about another one.
     api.tell(&format!("{ISSUES}?after=Y3Vyc29y"), 200, "", json!([]));
     api.tell(&format!("{ISSUES}/2"), 410, "", json!({"message": "This issue was deleted"}));
-    tell(&server, &api, r#"{"action":"opened","repository":{"id":1}}"#);
+    send_webhook(&server, &api, r#"{"action":"opened","repository":{"id":1}}"#);
     soon("the deleted one is gone", || found() == ["acme/app:issues/9"]);
 }
 
 #[test]
-fn a_transferred_issue_is_gone_when_github_tells_it() {
+fn a_transferred_issue_is_removed_after_its_webhook() {
     let api = ApiHost::start();
     api.tell(ISSUES, 200, "", json!([issue(9, "Panic in the parser"), issue(8, "Another panic")]));
     let (_git, server) = connected(&api);
@@ -81,6 +81,10 @@ fn a_transferred_issue_is_gone_when_github_tells_it() {
     api.tell(ISSUES, 200, "", json!([issue(8, "Another panic")]));
     let moved = "Location: https://api.github.com/repositories/7/issues/1";
     api.tell(&format!("{ISSUES}/9"), 301, moved, json!({"message": "Moved Permanently"}));
-    tell(&server, &api, r#"{"action":"transferred","issue":{"number":9},"repository":{"id":1}}"#);
+    send_webhook(
+        &server,
+        &api,
+        r#"{"action":"transferred","issue":{"number":9},"repository":{"id":1}}"#,
+    );
     soon("it is gone", || server.paths("type:issue panic") == ["acme/app:issues/8"]);
 }

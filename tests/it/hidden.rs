@@ -238,9 +238,10 @@ impl World {
         succeeded(&self.guarded.cli(ADMINISTRATOR, &sync));
         let target = format!("/api/v1/connections/{}", self.connected.1);
         soon("both have failed", || {
-            let told = self.send("GET", &target, "", ADMINISTRATOR).json();
-            let counts = ["repositories", "failed", "broken"].map(|name| told[name].as_u64());
-            counts == [Some(3), Some(1), Some(1)] && told["errors"][0]["name"] == "secret/unknown"
+            let connection = self.send("GET", &target, "", ADMINISTRATOR).json();
+            let counts = ["repositories", "failed", "broken"].map(|name| connection[name].as_u64());
+            counts == [Some(3), Some(1), Some(1)]
+                && connection["errors"][0]["name"] == "secret/unknown"
         });
     }
 
@@ -422,7 +423,7 @@ fn answers_do_not_depend_on_a_hidden_repository() {
 }
 
 #[test]
-fn adding_tells_only_that_a_name_or_url_is_taken() {
+fn adding_reveals_only_that_a_name_or_url_is_taken() {
     let world = World::start(&[]);
     world.add(&world.secret, "secret/plans");
     let shown = || {
@@ -461,7 +462,7 @@ fn adding_tells_only_that_a_name_or_url_is_taken() {
 }
 
 #[test]
-fn an_approval_tells_nothing_of_the_repository_in_its_way() {
+fn an_approval_reveals_nothing_of_a_conflicting_repository() {
     let world = World::start(&[]);
     world.add(&world.secret, "secret/plans");
     let approve = |body: Value| {
@@ -560,7 +561,7 @@ fn usage_leaves_out_hidden_repositories() {
 }
 
 #[test]
-fn credentials_tell_nothing_of_hidden_repositories() {
+fn credentials_reveal_nothing_of_hidden_repositories() {
     let world = World::start(&["git.allow_private_addresses=true", "git.allow_http=true"]);
     let host = GitHost::start(world.secret.path().parent().unwrap().to_owned(), FIRST);
     let folder = world.secret.path().file_name().unwrap().to_str().unwrap().to_owned();

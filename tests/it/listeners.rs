@@ -201,7 +201,7 @@ fn beyond_loopback_the_api_needs_tls_or_a_proxy() {
 
 /// Checks that the server closes a connection on which nothing more is sent.
 #[track_caller]
-fn is_let_go(address: SocketAddr, sent: &[u8]) {
+fn assert_closed(address: SocketAddr, sent: &[u8]) {
     let mut silent = TcpStream::connect(address).unwrap();
     silent.set_read_timeout(Some(SOON)).unwrap();
     silent.write_all(sent).unwrap();
@@ -209,18 +209,18 @@ fn is_let_go(address: SocketAddr, sent: &[u8]) {
 }
 
 #[test]
-fn whoever_asks_for_nothing_keeps_no_connection() {
+fn connections_without_a_request_are_closed() {
     let limit = "http.read_timeout_seconds=1".to_owned();
     let plain = Server::start_with(&ServerOptions::set(&[&limit]));
-    is_let_go(plain.address, b"");
+    assert_closed(plain.address, b"");
     // HTTP/2 connections begin with these bytes.
-    is_let_go(plain.address, b"PRI");
+    assert_closed(plain.address, b"PRI");
 
     let (folder, made) = (tempfile::tempdir().unwrap(), certificate());
     let [certificate, key] =
         install(folder.path(), &made.cert.pem(), &made.signing_key.serialize_pem());
     let node = Node::start(&[certificate, key, limit]);
-    is_let_go(node.facts()["address"].as_str().unwrap().parse().unwrap(), b"");
+    assert_closed(node.facts()["address"].as_str().unwrap().parse().unwrap(), b"");
 }
 
 /// Sends a request like the kubelet, which uses the pod's address.

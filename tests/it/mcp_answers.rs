@@ -280,7 +280,7 @@ fn an_omitted_file_is_named() {
 }
 
 #[test]
-fn revisions_are_listed_and_told_apart() {
+fn revisions_are_listed_and_distinguished() {
     let shop = Shop::with(&[("a.txt", "needle one\n")]);
     shop.git.git(&["checkout", "-b", "next"]);
     shop.git.write("a.txt", b"needle two\n");

@@ -7,7 +7,7 @@ use crate::harness::Git;
 use crate::requests::wait_until;
 
 #[test]
-fn a_dry_run_tells_what_would_change() {
+fn a_dry_run_shows_what_would_change() {
     let shop = Git::with_files("shop", &[("a.txt", b"needle\n")]);
     let guarded = Guarded::start();
     let [ann, lee] = [("ann", "developer"), ("lee", "lead")]

@@ -38,8 +38,7 @@ fn pages(server: &Server) -> [u64; 3] {
     lookups(&server.get("/metrics").text(), "first-page")
 }
 
-/// Returns an answer without its duration.
-fn substance(reply: &Reply) -> Value {
+fn without_duration(reply: &Reply) -> Value {
     assert_eq!(reply.status, 200, "{}", reply.text());
     let mut answer = reply.json();
     answer["stats"].as_object_mut().unwrap().remove("durationMs").expect("the time");
@@ -49,10 +48,10 @@ fn substance(reply: &Reply) -> Value {
 /// Searches until the answer comes from Redis, and checks that it never changes.
 #[track_caller]
 fn search_until_cached(server: &Server, query: &str) -> Value {
-    let (first, until) = (substance(&server.search(query, "")), Instant::now() + WAIT);
+    let (first, until) = (without_duration(&server.search(query, "")), Instant::now() + WAIT);
     loop {
         let [hits, ..] = pages(server);
-        assert_eq!(substance(&server.search(query, "")), first);
+        assert_eq!(without_duration(&server.search(query, "")), first);
         if pages(server)[0] > hits {
             return first;
         }
@@ -75,7 +74,7 @@ fn a_repeated_search_asks_neither_the_index_nor_the_database() {
     let target = format!("/api/v1/search?q={QUERY}");
     let parent = format!("00-{TRACE}-b7ad6b7169203331-01");
     let reply = Request::new("GET", &target).header("traceparent", &parent).send(server.address);
-    assert_eq!(substance(&reply), answer);
+    assert_eq!(without_duration(&reply), answer);
     assert_eq!(server.stop(), 0);
     let spans = collector.spans().into_iter().filter(|span| span.trace == TRACE);
     let spans: Vec<_> = spans.collect();
@@ -200,7 +199,7 @@ fn searches_go_on_whatever_becomes_of_redis() {
     let answer = search_until_cached(&server, QUERY);
     let search_soon = || {
         let began = Instant::now();
-        assert_eq!(substance(&server.search(QUERY, "")), answer);
+        assert_eq!(without_duration(&server.search(QUERY, "")), answer);
         assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
     };
 
@@ -233,7 +232,7 @@ fn searches_go_on_whatever_becomes_of_redis() {
     let answer = search_until_cached(&server, QUERY);
     way.silence();
     let began = Instant::now();
-    (0..20).for_each(|_| assert_eq!(substance(&server.search(QUERY, "")), answer));
+    (0..20).for_each(|_| assert_eq!(without_duration(&server.search(QUERY, "")), answer));
     assert!(began.elapsed() < 20 * SOON);
     way.mend();
     assert_eq!(search_until_cached(&server, QUERY), answer);
@@ -246,11 +245,11 @@ fn searches_go_on_when_redis_is_killed() {
     server.add_whole(&git.url());
     let answer = search_until_cached(&server, QUERY);
     redis.kill();
-    (0..20).for_each(|_| assert_eq!(substance(&server.search(QUERY, "")), answer));
+    (0..20).for_each(|_| assert_eq!(without_duration(&server.search(QUERY, "")), answer));
     redis.start_again();
     assert_eq!(search_until_cached(&server, QUERY), answer);
-    let told = server.log().matches("Redis is unavailable").count();
-    assert_eq!(told, 1, "an outage is told once a minute:\n{}", server.log());
+    let warnings = server.log().matches("Redis is unavailable").count();
+    assert_eq!(warnings, 1, "an outage is told once a minute:\n{}", server.log());
 }
 
 #[test]
@@ -263,7 +262,7 @@ fn a_full_redis_costs_no_request() {
     for number in 0..20 {
         assert_eq!(server.search(&format!("needle OR nothing{number}"), "").status, 200);
         // Cached values can still be read.
-        assert_eq!(substance(&server.search(QUERY, "")), answer);
+        assert_eq!(without_duration(&server.search(QUERY, "")), answer);
     }
     let until = Instant::now() + WAIT;
     while !server.log().contains("OOM") {
@@ -288,7 +287,7 @@ fn a_killed_master_costs_no_request() {
             while !ends.load(Ordering::Relaxed) {
                 for (query, answer) in queries.iter().zip(&answers) {
                     let began = Instant::now();
-                    assert_eq!(substance(&server.search(query, "")), *answer);
+                    assert_eq!(without_duration(&server.search(query, "")), *answer);
                     assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
                     searched.fetch_add(1, Ordering::Relaxed);
                 }
@@ -387,7 +386,7 @@ fn nodes_of_a_cluster_cache_their_parts() {
 
 /// Returns the part of an answer that is the same on every node.
 fn page_of(cluster: &Cluster, node: usize, parameters: &str) -> Value {
-    let mut answer = substance(&cluster.search(node, QUERY, parameters));
+    let mut answer = without_duration(&cluster.search(node, QUERY, parameters));
     answer.as_object_mut().unwrap().remove("nextCursor");
     answer
 }

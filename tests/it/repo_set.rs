@@ -103,7 +103,7 @@ fn only_those_who_may_add_and_remove_repositories_change_them() {
 }
 
 #[test]
-fn adding_again_tries_again_before_it_tells_an_error() {
+fn adding_again_retries_before_it_reports_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let git = Git::with_files("shop", &[("a.txt", b"needle\n")]);
     let path = folder.path().join("shop");

@@ -125,7 +125,7 @@ fn a_lead_approves_what_a_developer_requests_and_both_find_it() {
     let audit = team.administrator().json(&["audit", "list"]);
     let of_request = |record: &&Value| record["resource"].to_string().contains(&git.url());
     let records = audit["records"].as_array().unwrap().iter().filter(of_request);
-    let told: Vec<_> = records
+    let recorded: Vec<_> = records
         .map(|record| [&record["principal"], &record["action"], &record["allowed"]])
         .map(|facts| facts.map(ToString::to_string).join(" "))
         .collect();
@@ -134,11 +134,11 @@ fn a_lead_approves_what_a_developer_requests_and_both_find_it() {
         "\"ann\" \"ApproveRepository\" false",
         "\"lee\" \"ApproveRepository\" true",
     ];
-    assert_eq!(told, expected);
+    assert_eq!(recorded, expected);
 }
 
 #[test]
-fn whoever_decides_second_is_told_who_was_first() {
+fn a_second_decision_names_the_first_decider() {
     let (git, team) = (repository("one"), Team::new());
     let (ann, lee) = (team.user("ann", "developer"), team.user("lee", "lead"));
     let eve = team.user("eve", "lead");
@@ -189,7 +189,7 @@ fn requests_of_others_are_not_there() {
 }
 
 #[test]
-fn whoever_made_a_request_can_cancel_it() {
+fn the_requester_can_cancel_a_request() {
     let (git, team) = (repository("gone"), Team::new());
     let (ann, lee) = (team.user("ann", "developer"), team.user("lee", "lead"));
     let id = ann.request(&git.url());

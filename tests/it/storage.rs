@@ -43,9 +43,9 @@ fn an_audit_finds_what_is_broken_and_what_is_garbage() {
     let mut cluster = Cluster::start_in(folder.path().to_owned(), 1, &[]);
     cluster.settled(0, 1);
     cluster.add(0, &repository().url());
-    let is_there = |part: &str| !files(&cold, part).is_empty();
+    let exists = |part: &str| !files(&cold, part).is_empty();
     cluster.uploaded(0);
-    cluster.wait_until("there", || is_there(".bundle.") && is_there(".segment."));
+    cluster.wait_until("there", || exists(".bundle.") && exists(".segment."));
     // Verification can run while the cluster does.
     let running = verify(&cold, &["--full"]);
     assert_eq!(running.code, 0, "{running:?}");
@@ -93,7 +93,7 @@ fn an_audit_finds_what_is_broken_and_what_is_garbage() {
 }
 
 #[test]
-fn cold_storage_that_fails_is_told_and_what_waits_is_uploaded_afterwards() {
+fn a_cold_storage_outage_is_reported_and_pending_uploads_follow_it() {
     let folder = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_in(folder.path().to_owned(), 1, &[]);
     cluster.settled(0, 1);
@@ -184,32 +184,31 @@ head -c 128m /dev/zero >"$folder/filler" 2>/dev/null || true
 exec "$@"
 "#;
 
-/// A node on a full disk.
-struct Cramped {
+struct FullDiskNode {
     child: Child,
     /// Folder of the node. Its content is only visible through the node's process.
     folder: PathBuf,
 }
 
-impl Cramped {
+impl FullDiskNode {
     fn start(folder: &Path, command: &Command, log: &Path) -> Self {
         let log = std::fs::File::create(log).unwrap();
-        let mut cramped = Command::new("unshare");
-        cramped.args(["--mount", "sh", "-c", FULL_DISK, "sh"]).arg(folder);
-        cramped.arg(command.get_program()).args(command.get_args());
+        let mut confined = Command::new("unshare");
+        confined.args(["--mount", "sh", "-c", FULL_DISK, "sh"]).arg(folder);
+        confined.arg(command.get_program()).args(command.get_args());
         for (name, value) in command.get_envs() {
             match value {
-                Some(value) => cramped.env(name, value),
-                None => cramped.env_remove(name),
+                Some(value) => confined.env(name, value),
+                None => confined.env_remove(name),
             };
         }
-        let child = cramped.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
+        let child = confined.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
         let inside = PathBuf::from(format!("/proc/{}/root", child.id()));
         Self { child, folder: inside.join(folder.strip_prefix("/").unwrap()) }
     }
 }
 
-impl Drop for Cramped {
+impl Drop for FullDiskNode {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
@@ -229,7 +228,7 @@ fn a_node_that_starts_on_a_full_disk_is_searched_and_goes_on_when_there_is_room(
     let mut command = cluster.command_of(0, &["serve"]);
     // The last `listen` setting takes precedence.
     command.args(["--set", &format!("listen={http}")]);
-    let mut node = Cramped::start(&cluster.data(0), &command, &log);
+    let mut node = FullDiskNode::start(&cluster.data(0), &command, &log);
     let get = |path: &str| Request::new("GET", path).try_send(http);
     let is_ready = || get("/readyz").is_ok_and(|reply| reply.status == 200);
     cluster.wait_until("ready", is_ready);
@@ -248,9 +247,9 @@ fn a_node_that_starts_on_a_full_disk_is_searched_and_goes_on_when_there_is_room(
     // The disk is 100 or 99 % full, because a node removes unneeded files when it starts.
     assert!(paused.contains("% full, and the limit is 98 %"), "{paused}");
     // Commands find the node through `server.json`. If there was no room for it, the log explains how to connect.
-    let said = std::fs::read_to_string(&log).unwrap();
+    let logged = std::fs::read_to_string(&log).unwrap();
     let has_file = node.folder.join("server.json").exists();
-    assert_ne!(has_file, said.contains(&format!("`--server http://{http}`")), "{said}");
+    assert_ne!(has_file, logged.contains(&format!("`--server http://{http}`")), "{logged}");
 
     git.write("src/more.rs", b"fn another() {}\n");
     git.commit("more");
@@ -264,7 +263,7 @@ fn a_node_that_starts_on_a_full_disk_is_searched_and_goes_on_when_there_is_room(
 }
 
 #[test]
-fn missing_backups_are_told_until_they_are_made() {
+fn missing_backups_are_reported_until_they_are_made() {
     let folder = tempfile::tempdir().unwrap();
     let cold = folder.path().join("cold");
     let cluster = Cluster::start_in(folder.path().to_owned(), 1, &[]);

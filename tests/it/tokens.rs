@@ -8,7 +8,7 @@ const PUBLIC_KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIG5vdCBhIGtleSwgYnV0IGxvbmcgZW5vdWdoIQ== me@host\n";
 
 #[test]
-fn mistakes_are_told_and_a_replaced_administrator_token_is_valid_at_once() {
+fn mistakes_are_reported_and_a_replaced_administrator_token_is_valid_at_once() {
     let folder = tempfile::tempdir().unwrap();
     let [token, key] = ["token", "key.pub"].map(|name| folder.path().join(name));
     std::fs::write(&token, format!("{ADMINISTRATOR}\n")).unwrap();

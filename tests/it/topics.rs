@@ -57,7 +57,7 @@ fn topics_are_filters_and_facets_and_follow_their_forge() {
 }
 
 #[test]
-fn a_policy_hides_repositories_and_their_issues_by_what_the_forge_tells() {
+fn a_policy_hides_repositories_and_their_issues_by_forge_attributes() {
     let forge = Forge::start();
     let guarded = Guarded::start_with(&[PLAIN, "git.allow_private_addresses=true"]);
     forge.add_credential(&guarded.server, ADMINISTRATOR);

@@ -82,8 +82,8 @@ fn one_trace_follows_a_search_over_all_nodes_and_another_each_job() {
     });
     assert!(statement.is_some(), "{all:?}");
     assert!(all.values().any(|span| span.name == "call to cold storage"));
-    let told = format!("{all:?}");
-    assert!(!told.contains("haystack"), "what is searched and found is in no span: {told}");
+    let exported = format!("{all:?}");
+    assert!(!exported.contains("haystack"), "what is searched and found is in no span: {exported}");
 }
 
 #[test]

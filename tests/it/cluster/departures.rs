@@ -11,18 +11,18 @@ fn voters(status: &Value) -> Vec<String> {
 }
 
 /// Stops nodes at the same time. The others need a leader to remove them from the group.
-fn leave(cluster: &mut Cluster, leavers: &[usize], witness: usize) {
-    leavers.iter().for_each(|node| cluster.signal(*node, "-TERM"));
-    for node in leavers {
+fn leave(cluster: &mut Cluster, leaving: &[usize], witness: usize) {
+    leaving.iter().for_each(|node| cluster.signal(*node, "-TERM"));
+    for node in leaving {
         assert_eq!(cluster.ended(*node), "exit status: 0", "{}", cluster.log(*node));
     }
     cluster.wait_for(witness, "without those that left", |status| {
         let served = status["unhealthyShards"].as_array().unwrap().is_empty();
         let leader = status["raft"]["leader"].as_str();
-        let is_gone = |name: &str| leavers.iter().any(|node| cluster.nodes[*node].name == name);
+        let is_gone = |name: &str| leaving.iter().any(|node| cluster.nodes[*node].name == name);
         served && leader.is_some_and(|leader| !is_gone(leader))
     });
-    for node in leavers {
+    for node in leaving {
         let removed = cluster.cli(witness, &["node", "remove", &cluster.nodes[*node].name]);
         assert_eq!(removed.code, 0, "{removed:?}\n{:#}", cluster.status(witness));
     }

@@ -159,7 +159,7 @@ fn shards_move_by_themselves() {
 }
 
 #[test]
-fn the_status_is_shown_anew_when_it_changes() {
+fn the_status_is_shown_again_when_it_changes() {
     let cluster = Cluster::start(1, &[]);
     let status = cluster.settled(0, 1);
     let mut command = aeterna(&["cluster", "status", "--watch"]);

@@ -52,8 +52,8 @@ fn a_node_comes_back_with_its_old_disk_and_then_with_an_empty_one() {
         cluster.settled(gone, 3);
         let status = cluster.status(gone);
         assert_eq!(status["nodes"][gone]["shardsOwned"], 0, "it took something: {status}");
-        let there = cluster.search(gone, QUERY, "").json();
-        assert_eq!(found(&there), found(&answer), "with its {disk} disk");
+        let on_node = cluster.search(gone, QUERY, "").json();
+        assert_eq!(found(&on_node), found(&answer), "with its {disk} disk");
 
         // The node serves the current state of a shard that it receives, even if its disk has an older one.
         let name = cluster.nodes[gone].name.clone();
@@ -64,8 +64,8 @@ fn a_node_comes_back_with_its_old_disk_and_then_with_an_empty_one() {
                 && status["unhealthyShards"].as_array().unwrap().is_empty()
                 && status["nodes"][gone]["shardsServing"] == 1
         });
-        let there = cluster.search(via, QUERY, "").json();
-        assert_eq!(found(&there), found(&answer), "with its {disk} disk");
+        let on_node = cluster.search(via, QUERY, "").json();
+        assert_eq!(found(&on_node), found(&answer), "with its {disk} disk");
     }
 }
 

@@ -114,7 +114,7 @@ fn a_node_waits_for_one_thing_after_another_and_ends_when_it_is_asked_to() {
 }
 
 #[test]
-fn what_does_not_come_by_waiting_ends_a_node() {
+fn a_permanent_startup_error_ends_a_node() {
     let cluster = Cluster::start(1, &[]);
     let [user, password, address, name] = server(POSTGRES);
     for (database, why) in [

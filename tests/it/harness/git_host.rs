@@ -250,8 +250,8 @@ impl SshHost {
         let deadline = std::time::Instant::now() + std::time::Duration::from_secs(30);
         while TcpStream::connect(address).is_err() {
             let ended = child.try_wait().unwrap();
-            let said = std::fs::read_to_string(path("log")).unwrap_or_default();
-            assert!(ended.is_none() && std::time::Instant::now() < deadline, "sshd: {said}");
+            let log = std::fs::read_to_string(path("log")).unwrap_or_default();
+            assert!(ended.is_none() && std::time::Instant::now() < deadline, "sshd: {log}");
             std::thread::sleep(std::time::Duration::from_millis(20));
         }
         Self { child, folder, address }
