@@ -106,7 +106,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let s3 = S3::start_at(IpAddr::V4(SERVERS))?;
     println!("{}, {}", postgres.version(), s3.version());
     let mut servers = Supervised { postgres, s3, folder: Folder::new(FOLDER_PREFIX)? };
-    servers.tell_pids()?;
+    servers.write_pids()?;
     let mut command = as_account(None, &chaos);
     command.arg("run").args(["--seed", &options.seed.to_string()]);
     command.args(["--minutes", &options.minutes.to_string()]);
@@ -185,7 +185,7 @@ impl Supervised {
         command.env("DATABASE_URL", self.postgres.url()).envs(self.s3.environment());
     }
 
-    fn tell_pids(&self) -> Result<()> {
+    fn write_pids(&self) -> Result<()> {
         write_whole(&self.postgres_pid(), self.postgres.pid()?)?;
         write_whole(&self.s3_pid(), self.s3.pid()?)
     }
@@ -201,7 +201,7 @@ impl Supervised {
             }
             // Without short-circuiting, so that both servers are checked.
             if self.postgres.revive()? | self.s3.revive()? {
-                self.tell_pids()?;
+                self.write_pids()?;
             }
             std::thread::sleep(LOOK_EVERY);
         }

@@ -103,8 +103,8 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
 /// Returns the standard output of `command` as bytes; fails unless it succeeds.
 pub(crate) fn output_bytes(command: &mut Command) -> Result<Vec<u8>> {
     let output = any_output(command)?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    succeeded(command, output.status).with_context(|| said.trim().to_owned())?;
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    succeeded(command, output.status).with_context(|| stderr.trim().to_owned())?;
     Ok(output.stdout)
 }
 
@@ -207,13 +207,13 @@ impl Running {
         Ok(Output { status, stdout: stdout?, stderr })
     }
 
-    /// Sends `signal` only to the child, and waits for at most `patience` until it has exited. Then kills its group.
-    pub(crate) fn stop(&mut self, signal: Signal, patience: Duration) -> Result<()> {
+    /// Sends `signal` only to the child, and waits for at most `timeout` until it has exited. Then kills its group.
+    pub(crate) fn stop(&mut self, signal: Signal, timeout: Duration) -> Result<()> {
         if self.has_ended()? {
             return Ok(());
         }
         let _ = kill(self.group, signal);
-        let until = Instant::now() + patience;
+        let until = Instant::now() + timeout;
         while Instant::now() < until {
             if self.has_ended()? {
                 return Ok(());

@@ -68,8 +68,8 @@ impl Gitea {
         let token = ["generate-access-token", "--username", USER, "--scopes", "all", "--raw"];
         children::output(&mut gitea.command(&["migrate"]))?;
         children::output(&mut gitea.command(&[&user[..], &new, &address].concat()))?;
-        let told = children::output(&mut gitea.command(&[&user[..], &token].concat()))?;
-        told.lines().last().context("Gitea gives no token")?.trim().clone_into(&mut gitea.token);
+        let output = children::output(&mut gitea.command(&[&user[..], &token].concat()))?;
+        output.lines().last().context("Gitea gives no token")?.trim().clone_into(&mut gitea.token);
         gitea.run()?;
         Ok(gitea)
     }
@@ -166,9 +166,9 @@ impl Gitea {
 
 fn module() -> Result<Module> {
     let named = format!("{MODULE}@{VERSION}");
-    let told = children::output(Command::new("go").args(["mod", "download", "-json", &named]))
+    let output = children::output(Command::new("go").args(["mod", "download", "-json", &named]))
         .context("Gitea is built with Go 1.26 or later, which has to be installed")?;
-    Ok(serde_json::from_str(&told)?)
+    Ok(serde_json::from_str(&output)?)
 }
 
 /// Returns the program, and builds it if necessary. `go install` refuses the module because it replaces some of its

@@ -266,18 +266,18 @@ fn wait_until_ready(log: impl Read + Send + 'static, file: &Path) -> Result<()> 
             let _ = sender.send(line);
         }
     });
-    let mut said = Vec::new();
+    let mut lines = Vec::new();
     loop {
         match receiver.recv_timeout(START_DEADLINE) {
             Ok(line) if line.contains("database system is ready to accept") => {
                 return Ok(());
             }
-            Ok(line) => said.push(line),
+            Ok(line) => lines.push(line),
             Err(mpsc::RecvTimeoutError::Disconnected) => {
-                bail!("it ended and said:\n{}", said.join("\n"))
+                bail!("it ended and said:\n{}", lines.join("\n"))
             }
             Err(mpsc::RecvTimeoutError::Timeout) => {
-                bail!("not ready within {START_DEADLINE:?}; it said:\n{}", said.join("\n"))
+                bail!("not ready within {START_DEADLINE:?}; it said:\n{}", lines.join("\n"))
             }
         }
     }

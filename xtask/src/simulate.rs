@@ -15,10 +15,10 @@ const SEEDS: u64 = 1_000;
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
-    /// How many seeds to simulate
+    /// Number of seeds to simulate
     #[arg(long, default_value_t = SEEDS)]
     seeds: u64,
-    /// The first of them
+    /// First seed
     #[arg(long, default_value_t = 1)]
     from: u64,
     /// Print the log of each seed

@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn definitions_are_told_from_other_tags() {
+    fn definitions_are_distinguished_from_other_tags() {
         for (expected, tag) in [
             (true, tag("JavaScript", "constant", "limit", "const limit = 3;")),
             (false, tag("JavaScript", "constant", "limit", "  const limit = 3;")),

@@ -122,7 +122,7 @@ fn take_turns(
     for ((engine, figures), times) in asked.iter_mut().zip(best) {
         let mut latency = summary(engine.name(), set, want, patterns, &times);
         if want == Want::FirstPage {
-            latency.in_vain = in_vain(&mut ***engine, patterns)?;
+            latency.in_vain = mean_false_candidates(&mut ***engine, patterns)?;
         }
         figures.latencies.push(latency);
         let questions = patterns.iter().map(|pattern| (want, pattern.clone()));
@@ -150,8 +150,11 @@ fn pass(
 }
 
 /// Returns the mean and maximum number of files that are read without matching.
-fn in_vain(engine: &mut dyn Engine, patterns: &[Pattern]) -> Result<Option<(f64, u64)>> {
-    let counts = patterns.iter().map(|pattern| engine.read_in_vain(pattern));
+fn mean_false_candidates(
+    engine: &mut dyn Engine,
+    patterns: &[Pattern],
+) -> Result<Option<(f64, u64)>> {
+    let counts = patterns.iter().map(|pattern| engine.false_candidates(pattern));
     let counts = counts.collect::<Result<Option<Vec<u64>>>>()?;
     Ok(counts.and_then(|counts| {
         let most = counts.iter().copied().max()?;
@@ -235,7 +238,8 @@ pub(crate) fn agreement(
             let name = paths.name(file);
             let reason = match (has, wanted) {
                 (None, Some(_)) => {
-                    let why = known.entry(file).or_insert_with(|| peculiarity(&tree.join(name)));
+                    let why =
+                        known.entry(file).or_insert_with(|| explain_difference(&tree.join(name)));
                     format!("file missing: {why}")
                 }
                 (Some(_), None) => "file that ripgrep has no match in".to_owned(),
@@ -260,7 +264,7 @@ pub(crate) fn agreement(
 }
 
 /// Returns the property of a file for which indexers skip it.
-fn peculiarity(path: &Path) -> String {
+fn explain_difference(path: &Path) -> String {
     let Ok(bytes) = fs::read(path) else {
         return "it cannot be read".to_owned();
     };
@@ -306,7 +310,7 @@ mod tests {
             Ok(Found { elapsed: Duration::from_millis(self.0), matches: Box::new(|| Ok(matches)) })
         }
 
-        fn read_in_vain(&mut self, pattern: &Pattern) -> Result<Option<u64>> {
+        fn false_candidates(&mut self, pattern: &Pattern) -> Result<Option<u64>> {
             Ok(Some(if pattern.text == "one" { self.0 } else { 0 }))
         }
     }

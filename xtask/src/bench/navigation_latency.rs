@@ -19,7 +19,7 @@ const MAX_MISSES: usize = 4;
 
 #[derive(clap::Args)]
 pub(super) struct Options {
-    /// Address of a server without access control, started anew so that its caches are empty
+    /// Address of a server without access control, restarted so that its caches are empty
     #[arg(long, value_name = "ADDRESS")]
     server: SocketAddr,
     /// An indexed repository

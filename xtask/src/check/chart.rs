@@ -53,9 +53,9 @@ pub(super) fn check(root: &Path) -> Result<()> {
     for (mistake, named) in MISTAKES {
         let values = [OsStr::new("--set"), OsStr::new(mistake)];
         let output = children::any_output(&mut chart.run(&["template", "search"], &values))?;
-        let said = String::from_utf8_lossy(&output.stderr);
-        if output.status.success() || !said.contains(named) {
-            bail!("the error for the value {mistake} does not name {named}: {said}");
+        let output_text = String::from_utf8_lossy(&output.stderr);
+        if output.status.success() || !output_text.contains(named) {
+            bail!("the error for the value {mistake} does not name {named}: {output_text}");
         }
     }
     cases::check(&chart, &folder)?;
@@ -95,9 +95,12 @@ fn validate(files: &[PathBuf]) -> Result<()> {
         command.args(["--kubernetes-version", version]);
     }
     let output = children::any_output(command.args(files))?;
-    let said = String::from_utf8_lossy(&output.stdout);
-    let problems: Vec<String> =
-        said.lines().filter(|line| !line.contains(WITHOUT_SCHEMA)).map(str::to_owned).collect();
+    let output_text = String::from_utf8_lossy(&output.stdout);
+    let problems: Vec<String> = output_text
+        .lines()
+        .filter(|line| !line.contains(WITHOUT_SCHEMA))
+        .map(str::to_owned)
+        .collect();
     super::no_problems(&problems)?;
     children::succeeded(&command, output.status)
         .with_context(|| String::from_utf8_lossy(&output.stderr).into_owned())

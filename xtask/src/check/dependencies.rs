@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_unexplained_or_too_much_is_said() {
+    fn missing_unexplained_and_unused_entries_are_reported() {
         let problems = |text| compare(&wanted(), &listed(text).unwrap());
         assert!(problems("| crate | why |\n|---|---|\n| `serde` | JSON |").is_empty());
         assert_eq!(problems("nothing"), ["docs/dependencies.md does not say why a, b needs serde"]);

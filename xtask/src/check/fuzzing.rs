@@ -40,7 +40,7 @@ pub(super) fn check(root: &Path, seconds: u32, skip_unchanged: bool) -> Result<(
         println!("{} have not changed since they passed", FUZZED.join(", "));
         return Ok(());
     }
-    nightly_is_there()?;
+    require_nightly()?;
     let path = tools::path_with(&tools::pypi_tool(&CARGO_FUZZ)?)?;
     let fuzz = || {
         let mut command = Command::new("rustup");
@@ -87,7 +87,7 @@ fn sources(root: &Path) -> Result<Option<String>> {
     Ok(if changes.is_empty() { Some(git(&["ls-tree", "HEAD"])?) } else { None })
 }
 
-fn nightly_is_there() -> Result<()> {
+fn require_nightly() -> Result<()> {
     let by_hand = "rustup toolchain install nightly --profile minimal";
     paths::program("rustup")
         .with_context(|| format!("fuzzing needs a nightly toolchain through rustup: {by_hand}"))?;

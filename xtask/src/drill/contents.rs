@@ -33,7 +33,7 @@ impl Contents {
     /// Creates repositories in a folder, and adds them to a cluster.
     pub(super) fn fill(world: &World, folder: PathBuf) -> Result<Self> {
         let repositories = Repositories::new(folder.clone())?;
-        world.fill(repositories.lasting())?;
+        world.fill(repositories.permanent())?;
         let credential = json!({"prefix": "git.example.com/acme", "secret": {"value": "drill"}});
         client(world).post(CREDENTIALS, &credential)?.json()?;
         let credentials = client(world).get(CREDENTIALS, &[])?.json()?;
@@ -88,37 +88,37 @@ impl Contents {
         added: &Added,
         lost_at: Instant,
     ) -> Result<String> {
-        let wanted = self.repositories.lasting_files();
+        let wanted = self.repositories.permanent_files();
         eventually("not everything is found", || {
-            Ok(search(client(world), Repositories::LASTING_QUERY)?.files == wanted)
+            Ok(search(client(world), Repositories::PERMANENT_QUERY)?.files == wanted)
         })?;
         added.describe(lost_at, |name| {
-            let is_there = finds(client(world), name)?;
-            if !is_there {
+            let is_found = finds(client(world), name)?;
+            if !is_found {
                 remove(world, name)?;
             }
-            Ok(is_there)
+            Ok(is_found)
         })
     }
 
     /// Removes a permanent repository, and deletes its git remote.
     pub(super) fn remove_one(&self, world: &World) -> Result<()> {
-        let name = &self.repositories.lasting()[0].name;
+        let name = &self.repositories.permanent()[0].name;
         remove(world, name)?;
         eventually(&format!("{name} is still found"), || {
-            let found = search(client(world), Repositories::LASTING_QUERY)?;
-            Ok(found.files.len() + 1 == self.repositories.lasting().len())
+            let found = search(client(world), Repositories::PERMANENT_QUERY)?;
+            Ok(found.files.len() + 1 == self.repositories.permanent().len())
         })?;
         Ok(fs::remove_dir_all(self.folder.join(name))?)
     }
 
     /// Waits until every node finds all permanent repositories.
     pub(super) fn search(&self, world: &World) -> Result<()> {
-        let wanted = self.repositories.lasting_files();
+        let wanted = self.repositories.permanent_files();
         for node in world.running() {
             let mut last = String::new();
             eventually(&format!("{} does not find everything", node.name), || {
-                let found = search(node.client(), Repositories::LASTING_QUERY)?;
+                let found = search(node.client(), Repositories::PERMANENT_QUERY)?;
                 last = format!("found are {:?}, and left out is {}", found.files, found.skipped);
                 Ok(found.is_complete && found.files == wanted)
             })
@@ -156,11 +156,11 @@ impl Added {
     fn describe(
         &self,
         lost_at: Instant,
-        mut is_there: impl FnMut(&str) -> Result<bool>,
+        mut is_found: impl FnMut(&str) -> Result<bool>,
     ) -> Result<String> {
         let mut lost = Vec::new();
         for (name, at) in &self.0 {
-            if !is_there(name)? {
+            if !is_found(name)? {
                 lost.push(lost_at - *at);
             }
         }

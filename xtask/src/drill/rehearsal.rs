@@ -55,7 +55,7 @@ impl Rehearsal {
         command.env("AETERNA_SERVER", format!("http://{}", node.address));
         command.env("DRILL_KEY_FILE", self.folder.join("key")).env("DRILL_UPLOAD_SECONDS", "0");
         command.env("DRILL_QUERY", WORD);
-        let said = children::output(&mut command)?;
-        Ok(said.lines().last().unwrap_or_default().to_owned())
+        let output = children::output(&mut command)?;
+        Ok(output.lines().last().unwrap_or_default().to_owned())
     }
 }

@@ -93,15 +93,15 @@ impl Release {
             let first = format!("{FULL_NAME}-0");
             let words = ["exec", &first, "--", "aeterna", "cluster", "status", "--json"];
             // The command fails while a node is missing, but still prints the status.
-            let said = children::any_output(&mut self.kubectl(&words))?;
-            let said = String::from_utf8_lossy(&said.stdout).into_owned();
-            let status: Value = serde_json::from_str(&said).unwrap_or_default();
+            let output = children::any_output(&mut self.kubectl(&words))?;
+            let output = String::from_utf8_lossy(&output.stdout).into_owned();
+            let status: Value = serde_json::from_str(&output).unwrap_or_default();
             let states =
                 status["nodes"].as_array().into_iter().flatten().map(|node| &node["state"]);
             let alive = states.filter(|state| *state == "alive").count();
             match alive == nodes && status["status"] == "green" {
                 true => Ok(()),
-                false => bail!("{alive} of {nodes} nodes are alive: {said}"),
+                false => bail!("{alive} of {nodes} nodes are alive: {output}"),
             }
         })
     }

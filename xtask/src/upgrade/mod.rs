@@ -54,7 +54,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let repositories = Repositories::new(folder.join("repositories"))?;
     let programs = Programs { old: &old, new: &new };
     let mut rehearsal = Rehearsal { programs, world, repositories, is_new: [false; SIZE.nodes] };
-    rehearsal.world.fill(rehearsal.repositories.lasting())?;
+    rehearsal.world.fill(rehearsal.repositories.permanent())?;
     rehearsal.check()?;
     section.done();
     rehearsal.upgrade()?;

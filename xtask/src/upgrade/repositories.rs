@@ -16,7 +16,7 @@ use crate::bench::http::Client;
 use crate::children;
 
 /// Number of permanent repositories, enough for every node to have some.
-const LASTING: usize = 12;
+const PERMANENT: usize = 12;
 /// Lines of a file that is so large that nodes forward it in several parts.
 const LARGE_LINES: usize = 60_000;
 const LARGE_LINE: &str = "a line of a large file\n";
@@ -27,7 +27,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 
 pub(crate) struct Repositories {
     folder: PathBuf,
-    lasting: Vec<Part>,
+    permanent: Vec<Part>,
     made: AtomicUsize,
 }
 
@@ -66,28 +66,28 @@ impl Repositories {
         if folder.exists() {
             fs::remove_dir_all(&folder)?;
         }
-        let mut repositories = Self { folder, lasting: Vec::new(), made: AtomicUsize::new(0) };
-        for number in 0..LASTING {
+        let mut repositories = Self { folder, permanent: Vec::new(), made: AtomicUsize::new(0) };
+        for number in 0..PERMANENT {
             let name = format!("lasting/{number}");
             let source = format!("pub fn needle_{number}_end() {{}}\n// haystack\n");
             let git_dir = repositories.folder.join(&name);
             make(&git_dir)?;
             commit(&git_dir, &[(SOURCE, &source), (LARGE, &LARGE_LINE.repeat(LARGE_LINES))])?;
-            repositories.lasting.push(Part { name, git_dir, file: SOURCE.to_owned() });
+            repositories.permanent.push(Part { name, git_dir, file: SOURCE.to_owned() });
         }
         Ok(repositories)
     }
 
-    pub(crate) fn lasting(&self) -> &[Part] {
-        &self.lasting
+    pub(crate) fn permanent(&self) -> &[Part] {
+        &self.permanent
     }
 
-    /// Query for the files in [`Self::lasting_files`].
-    pub(crate) const LASTING_QUERY: &str = "haystack repo:/^lasting\\// count:all";
+    /// Query for the files in [`Self::permanent_files`].
+    pub(crate) const PERMANENT_QUERY: &str = "haystack repo:/^lasting\\// count:all";
 
     /// Returns one file of each permanent repository.
-    pub(crate) fn lasting_files(&self) -> BTreeSet<String> {
-        self.lasting.iter().map(|part| format!("{} {SOURCE}", part.name)).collect()
+    pub(crate) fn permanent_files(&self) -> BTreeSet<String> {
+        self.permanent.iter().map(|part| format!("{} {SOURCE}", part.name)).collect()
     }
 
     /// Creates another repository, and returns its name. Its file contains a word that is derived from the name.
@@ -126,17 +126,17 @@ impl Repositories {
     /// Reads the permanent repositories through each node. `has_old` says whether there are nodes of the last release,
     /// which answer 409 for a file until they have restored its mirror.
     pub(crate) fn read_through(&self, clients: &[Client], has_old: bool) -> Result<()> {
-        let wanted = self.lasting_files();
+        let wanted = self.permanent_files();
         for client in clients {
             // The copy of a shard may still lack a new repository, which the answer reports.
             eventually("something is left out", || {
-                let found = search(client, Self::LASTING_QUERY)?;
+                let found = search(client, Self::PERMANENT_QUERY)?;
                 if found.files != wanted {
                     bail!("{:?} is found, and left out is {}", found.files, found.skipped);
                 }
                 Ok(found.is_complete)
             })?;
-            for (number, part) in self.lasting.iter().enumerate() {
+            for (number, part) in self.permanent.iter().enumerate() {
                 let wanted = BTreeSet::from([format!("{} {SOURCE}", part.name)]);
                 finds(client, &format!("sym:needle_{number}_end repo:/^lasting\\//"), &wanted)?;
                 let path = format!("/api/v1/repos/{}/file", part.name.replace('/', "%2F"));

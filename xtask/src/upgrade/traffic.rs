@@ -43,16 +43,16 @@ pub(super) fn while_used(
 }
 
 impl Traffic<'_> {
-    fn goes_on(&self) -> bool {
+    fn is_running(&self) -> bool {
         !self.is_over.load(Ordering::SeqCst)
     }
 
     fn search(&self) -> Result<()> {
-        let wanted = self.repositories.lasting_files();
+        let wanted = self.repositories.permanent_files();
         let (mut searches, mut incomplete) = (0, 0);
-        while self.goes_on() {
+        while self.is_running() {
             let place = self.rotation.take();
-            let found = search(&self.clients[place], Repositories::LASTING_QUERY)?;
+            let found = search(&self.clients[place], Repositories::PERMANENT_QUERY)?;
             searches += 1;
             match found.is_complete {
                 true if found.files == wanted => {}
@@ -71,7 +71,7 @@ impl Traffic<'_> {
     /// Adds repositories, and retries each until a node accepts it.
     fn add(&self) -> Result<Vec<String>> {
         let mut added = Vec::new();
-        while self.goes_on() {
+        while self.is_running() {
             let name = self.repositories.make_another()?;
             eventually(&format!("no node takes {name}"), || {
                 std::thread::sleep(SEARCH_EVERY);

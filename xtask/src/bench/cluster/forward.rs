@@ -97,8 +97,8 @@ fn time(
         parameters.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let answer = world.nodes[place].client().get(&path, &parameters)?;
     if answer.status != 200 {
-        let said = String::from_utf8_lossy(&answer.body).into_owned();
-        bail!("{path} of {}: status {}: {said}", target.part.name, answer.status);
+        let body = String::from_utf8_lossy(&answer.body).into_owned();
+        bail!("{path} of {}: status {}: {body}", target.part.name, answer.status);
     }
     Ok(answer.elapsed)
 }

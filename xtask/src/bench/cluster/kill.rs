@@ -6,7 +6,7 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-use super::load::said;
+use super::load::parse_answer;
 use super::results::Killed;
 use super::world::{Shard, World, shards};
 use crate::bench::engines::Want;
@@ -96,9 +96,9 @@ fn searched(
 ) -> Result<Instant> {
     let client = world.nodes[via].client();
     world.wait("searched again", |_| {
-        let said = said(&aeterna::search(client, pattern, Want::FirstPage, repository)?)?;
-        let found = said.about["stats"]["documentCount"]["value"].as_u64().unwrap_or_default();
-        Ok((said.is_complete() && found > 0).then(Instant::now))
+        let parsed = parse_answer(&aeterna::search(client, pattern, Want::FirstPage, repository)?)?;
+        let found = parsed.about["stats"]["documentCount"]["value"].as_u64().unwrap_or_default();
+        Ok((parsed.is_complete() && found > 0).then(Instant::now))
     })
 }
 
@@ -106,11 +106,11 @@ fn searched(
 fn answers(world: &World, via: usize, patterns: &[Pattern]) -> Result<Vec<(Vec<u8>, Value)>> {
     let client = world.nodes[via].client();
     let answer = |pattern: &Pattern| {
-        let said = said(&aeterna::search(client, pattern, Want::Every, None)?)?;
-        if !said.is_complete() {
-            bail!("an incomplete answer for {}: {}", pattern.text, said.about["skipped"]);
+        let parsed = parse_answer(&aeterna::search(client, pattern, Want::Every, None)?)?;
+        if !parsed.is_complete() {
+            bail!("an incomplete answer for {}: {}", pattern.text, parsed.about["skipped"]);
         }
-        Ok(said.substance())
+        Ok(parsed.comparable())
     };
     patterns.iter().map(answer).collect()
 }

@@ -44,20 +44,20 @@ pub(super) struct Question {
     results: Option<Vec<Vec<u8>>>,
 }
 
-pub(super) struct Said {
+pub(super) struct SearchAnswer {
     /// The results as they were received.
     pub(super) results: Vec<u8>,
     /// All other fields, such as counts and `complete`.
     pub(super) about: Value,
 }
 
-impl Said {
+impl SearchAnswer {
     pub(super) fn is_complete(&self) -> bool {
         self.about["complete"] == true
     }
 
     /// Returns the results and counts without values that differ between requests.
-    pub(super) fn substance(&self) -> (Vec<u8>, Value) {
+    pub(super) fn comparable(&self) -> (Vec<u8>, Value) {
         let mut about = self.about.clone();
         if let Some(stats) = about["stats"].as_object_mut() {
             stats.remove("durationMs");
@@ -71,7 +71,7 @@ impl Said {
 }
 
 /// Splits an answer without parsing the results, which can be large.
-pub(super) fn said(answer: &Answer) -> Result<Said> {
+pub(super) fn parse_answer(answer: &Answer) -> Result<SearchAnswer> {
     if answer.status != 200 {
         bail!("status {}: {}", answer.status, String::from_utf8_lossy(&answer.body));
     }
@@ -81,20 +81,20 @@ pub(super) fn said(answer: &Answer) -> Result<Said> {
     let at = at.context("an answer without `stats`")?;
     let about = [b"{", &body[at + 2..]].concat();
     let about = serde_json::from_slice(&about).context("what follows the results is no JSON")?;
-    Ok(Said { results: body[..=at].to_vec(), about })
+    Ok(SearchAnswer { results: body[..=at].to_vec(), about })
 }
 
 /// Searches for every pattern while nothing happens to the cluster.
 pub(super) fn questions(world: &World, patterns: &[Pattern]) -> Result<Vec<Question>> {
     let client = world.running().next().context("no node runs")?.client();
     let ask = |pattern: &Pattern| {
-        let said = said(&aeterna::search(client, pattern, Want::FirstPage, None)?)?;
-        if !said.is_complete() {
-            bail!("an incomplete answer for {}: {}", pattern.text, said.about);
+        let parsed = parse_answer(&aeterna::search(client, pattern, Want::FirstPage, None)?)?;
+        if !parsed.is_complete() {
+            bail!("an incomplete answer for {}: {}", pattern.text, parsed.about);
         }
-        let is_all = said.about["nextCursor"].is_null()
-            && said.about["stats"]["documentCount"]["relation"] == "eq";
-        Ok(Question { pattern: pattern.clone(), results: is_all.then(|| sorted(&said.results)) })
+        let is_all = parsed.about["nextCursor"].is_null()
+            && parsed.about["stats"]["documentCount"]["relation"] == "eq";
+        Ok(Question { pattern: pattern.clone(), results: is_all.then(|| sorted(&parsed.results)) })
     };
     patterns.iter().map(ask).collect()
 }
@@ -219,24 +219,24 @@ impl Load<'_> {
         let started = Instant::now();
         let answer = aeterna::search(client, &question.pattern, Want::FirstPage, None);
         let elapsed = started.elapsed();
-        let said = answer.and_then(|answer| said(&answer));
+        let parsed = answer.and_then(|answer| parse_answer(&answer));
         let mut seen = self.seen();
-        let wrong = match (&said, &question.results) {
+        let wrong = match (&parsed, &question.results) {
             (Err(error), _) => {
                 seen.failed += 1;
                 Some(format!("{error:#}"))
             }
-            (Ok(said), _) if !said.is_complete() => {
+            (Ok(parsed), _) if !parsed.is_complete() => {
                 seen.incomplete += 1;
-                Some(said.about["skipped"].to_string())
+                Some(parsed.about["skipped"].to_string())
             }
-            (Ok(said), Some(known)) if *known != sorted(&said.results) => {
+            (Ok(parsed), Some(known)) if *known != sorted(&parsed.results) => {
                 seen.different += 1;
-                Some(difference(known, &sorted(&said.results)))
+                Some(difference(known, &sorted(&parsed.results)))
             }
             (Ok(_), _) => None,
         };
-        if said.is_ok() {
+        if parsed.is_ok() {
             seen.times.push(elapsed);
         }
         if let Some(wrong) = wrong {
@@ -294,7 +294,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn results_are_told_apart_in_any_order() {
+    fn results_are_compared_in_any_order() {
         let one = br#"{"type":"content","content":"{\"type\":\"x"}"#;
         let other = br#"{"type":"path"}"#;
         let body = |first: &[u8], second: &[u8]| {
@@ -307,8 +307,9 @@ mod tests {
             ]
             .concat()
         };
-        let read =
-            |body: Vec<u8>| said(&Answer { status: 200, body, elapsed: Duration::ZERO }).unwrap();
+        let read = |body: Vec<u8>| {
+            parse_answer(&Answer { status: 200, body, elapsed: Duration::ZERO }).unwrap()
+        };
         let (before, after) = (read(body(one, other)), read(body(other, one)));
         assert!(before.is_complete() && before.results != after.results);
         assert_eq!(sorted(&before.results), [one.to_vec(), other.to_vec()]);
@@ -316,10 +317,13 @@ mod tests {
         assert!(difference(&sorted(&before.results), &[]).contains("0 results and not 2"));
         let known = [vec![b'x'; 1_000], vec![b'y']].map(|text| [&text[..], b"old"].concat());
         let now = [known[1].clone(), [&[b'x'; 1_000][..], b"new"].concat()];
-        let told = difference(&known, &now);
-        assert!(told.contains("from byte 1000 of one, new is xxx"), "{told}");
-        assert!(told.contains("xnew, gone is xxx") && told.ends_with("xold"), "{told}");
-        assert!(told.len() < 200, "{told}");
-        assert!(said(&Answer { status: 503, body: Vec::new(), elapsed: Duration::ZERO }).is_err());
+        let message = difference(&known, &now);
+        assert!(message.contains("from byte 1000 of one, new is xxx"), "{message}");
+        assert!(message.contains("xnew, gone is xxx") && message.ends_with("xold"), "{message}");
+        assert!(message.len() < 200, "{message}");
+        assert!(
+            parse_answer(&Answer { status: 503, body: Vec::new(), elapsed: Duration::ZERO })
+                .is_err()
+        );
     }
 }

@@ -38,9 +38,9 @@ pub(super) fn measure(binary: &Path, is_beside: bool) -> Result<Vec<Model>> {
         for number in [u64::from(nodes), u64::from(shards), repositories] {
             command.arg(number.to_string());
         }
-        let said = children::output(&mut command)?;
+        let output = children::output(&mut command)?;
         let model: Model =
-            serde_json::from_str(&said).context("the model printed something else")?;
+            serde_json::from_str(&output).context("the model printed something else")?;
         println!("{model:?}");
         models.push(model);
     }

@@ -433,13 +433,13 @@ mod tests {
     use crate::bench::measure::Distribution;
 
     #[test]
-    fn what_is_missed_is_said() {
+    fn missed_targets_are_reported() {
         let times = |p50| Distribution { p50, ..Distribution::default() };
         let row =
             |wrong| Forward { operation: "GET".into(), right: times(1.0), wrong: times(wrong) };
         let run = ClusterRun { forward: vec![row(1.9), row(2.1)], ..ClusterRun::default() };
-        let said: Vec<bool> = verdicts(&run).iter().map(|verdict| verdict.is_met).collect();
-        assert_eq!(said, [true, false]);
+        let met: Vec<bool> = verdicts(&run).iter().map(|verdict| verdict.is_met).collect();
+        assert_eq!(met, [true, false]);
         let text = tables(&run).unwrap();
         assert!(text.contains("0.90 ms more | met") && text.contains("1.10 ms more | **missed**"));
     }

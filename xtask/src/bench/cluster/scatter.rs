@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-use super::load::said;
+use super::load::parse_answer;
 use super::results::{Scatter, ScatterRow};
 use super::world::World;
 use crate::bench::engines::Want;
@@ -114,7 +114,8 @@ fn same(several: &World, one: &World, set: &Set) -> Result<usize> {
     for pattern in set.patterns {
         let ask = |world: &World| -> Result<Value> {
             let client = world.running().next().context("no node runs")?.client();
-            let mut about = said(&aeterna::search(client, pattern, set.want, None)?)?.substance().1;
+            let mut about =
+                parse_answer(&aeterna::search(client, pattern, set.want, None)?)?.comparable().1;
             if let Some(about) = about.as_object_mut() {
                 about.remove("alerts");
             }

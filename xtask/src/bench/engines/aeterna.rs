@@ -160,8 +160,8 @@ impl Aeterna {
     }
 
     /// Waits until `count` repositories have reached `stage`.
-    pub(crate) fn wait_until(&self, stage: Stage, count: usize, patience: Duration) -> Result<()> {
-        let until = Instant::now() + patience;
+    pub(crate) fn wait_until(&self, stage: Stage, count: usize, timeout: Duration) -> Result<()> {
+        let until = Instant::now() + timeout;
         loop {
             let asked = Instant::now();
             let repositories = self.repositories()?;
@@ -174,7 +174,7 @@ impl Aeterna {
                 return Ok(());
             }
             if Instant::now() > until {
-                bail!("{reached} of {count} repositories are indexed after {patience:?}");
+                bail!("{reached} of {count} repositories are indexed after {timeout:?}");
             }
             if let Some(signal) = children::interrupted() {
                 bail!("stopped by signal {signal}");
@@ -331,7 +331,7 @@ impl Engine for Aeterna {
         Ok(Found { elapsed, matches: Box::new(matches) })
     }
 
-    fn read_in_vain(&mut self, pattern: &Pattern) -> Result<Option<u64>> {
+    fn false_candidates(&mut self, pattern: &Pattern) -> Result<Option<u64>> {
         let (query, page) = (query(pattern, Want::FirstPage), PAGE.to_string());
         let parameters = [("q", &*query), ("pageSize", &*page), ("explain", "true")];
         let answer = self.client.get("/api/v1/search", &parameters)?.json()?;

@@ -58,7 +58,7 @@ pub(crate) trait Engine {
     fn search(&mut self, pattern: &Pattern, want: Want) -> Result<Found>;
 
     /// Returns how many files were read for a first page without matching, if the engine reports that.
-    fn read_in_vain(&mut self, _pattern: &Pattern) -> Result<Option<u64>> {
+    fn false_candidates(&mut self, _pattern: &Pattern) -> Result<Option<u64>> {
         Ok(None)
     }
 }

@@ -55,7 +55,7 @@ pub(super) struct Options {
     print_only: bool,
 }
 
-/// What is searched for in one repository.
+/// The search terms for one repository.
 struct Sample {
     repository: Repository,
     changed: Vec<String>,

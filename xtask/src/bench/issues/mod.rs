@@ -90,9 +90,9 @@ pub(super) fn run(options: &Options) -> Result<()> {
     for number in 1..=COMMENTS {
         let text = format!("commentofabench{number}x");
         forge.comment(&client, number * 31 % options.issues + 1, &text)?;
-        let told = Instant::now();
+        let posted = Instant::now();
         until(LOOK_EVERY, || Ok(count(&client, &format!("type:issue {text}"))? == 1))?;
-        comments.push(told.elapsed());
+        comments.push(posted.elapsed());
     }
     rows.push(("from the webhook of a comment until it is found", Distribution::of(&comments)));
     section.done();

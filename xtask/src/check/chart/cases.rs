@@ -115,17 +115,17 @@ fn check_upgrades(chart: &Chart) -> Result<()> {
     ];
     for (kind, object, values, nodes) in installed {
         let output = upgrade(chart, kind, object, values)?;
-        let [rendered, said] =
+        let [rendered, stderr] =
             [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
         if !rendered.contains(&format!("\n  replicas: {nodes}\n")) {
-            bail!("an upgrade does not keep {nodes} nodes of an autoscaler:\n{said}{rendered}");
+            bail!("an upgrade does not keep {nodes} nodes of an autoscaler:\n{stderr}{rendered}");
         }
     }
     for value in ["persistence.size=2Ti", "persistence.size=1Ti,persistence.storageClass=fast"] {
         let refused = upgrade(chart, "statefulsets", &nodes, value)?;
-        let said = String::from_utf8_lossy(&refused.stderr);
-        if refused.status.success() || !said.contains("\"Larger disks\" in docs/kubernetes.md") {
-            bail!("the error for the value {value} does not lead to the page: {said}");
+        let stderr = String::from_utf8_lossy(&refused.stderr);
+        if refused.status.success() || !stderr.contains("\"Larger disks\" in docs/kubernetes.md") {
+            bail!("the error for the value {value} does not lead to the page: {stderr}");
         }
     }
     Ok(())
