@@ -17,7 +17,7 @@ enum Role {
     /// Restricts the documents or is searched for, depending on the other terms.
     Path,
     Text,
-    /// Applies to the whole query, wherever it stands.
+    /// Applies to the whole query, regardless of its position.
     Option,
 }
 

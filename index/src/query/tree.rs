@@ -127,7 +127,7 @@ pub enum Inclusion {
     Yes,
     /// They are not.
     No,
-    /// Only they are.
+    /// Only such repositories are searched.
     Only,
 }
 

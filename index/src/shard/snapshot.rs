@@ -37,7 +37,7 @@ pub struct Snapshot {
     pub(crate) manifest: Manifest,
     pub(crate) segments: Vec<Loaded>,
     pub(crate) infos: BTreeMap<RepositoryId, Arc<RepositoryInfo>>,
-    /// Repositories that are parts of larger ones. Every search looks at these few.
+    /// Repositories that are parts of larger ones. Every search checks them, and there are few.
     pub(crate) parts: Vec<RepositoryId>,
     pub(crate) histories: Histories,
     /// For a search of the history, the repositories of which it is incomplete.
