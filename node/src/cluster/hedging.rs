@@ -73,7 +73,7 @@ impl Hedging {
         Some((*usual * BOUND_FACTOR).max(self.least))
     }
 
-    /// Takes so many calls from the budget, if they are allowed.
+    /// Charges `calls` to the budget. Returns whether it allowed them.
     pub fn take(&self, calls: usize) -> bool {
         let mut known = self.known.lock();
         let is_allowed = known.allowed >= calls as f64;

@@ -92,7 +92,7 @@ pub struct Loaded {
     pub config: Config,
     /// Sources of the values that are not defaults, by key.
     pub sources: BTreeMap<&'static str, Source>,
-    /// Warnings about environment variables that look like settings but are none.
+    /// Warnings about environment variables that look like settings but are unknown.
     pub warnings: Vec<String>,
 }
 

@@ -126,8 +126,8 @@ fn cancel(request: &SearchRequest) -> SearchError {
     SearchError::Cancelled
 }
 
-/// Converts an expired cursor, which can occur when more results than the cached page has are
-/// wanted. The client did not send that cursor, so this is no error of its request.
+/// Converts the error for an expired cursor, which can occur when the client wants more results
+/// than the cached page has. The client did not send that cursor, so the error is not its fault.
 fn hide_expired_cursor(error: SearchError) -> SearchError {
     match error {
         SearchError::ExpiredCursor => IndexError::Cancelled.into(),

@@ -77,7 +77,7 @@ pub async fn upload(
         unread(rejection.status(), reason)
     })?;
     let (repositories, folder) = (state.manager.for_caller(&by.caller), root.clone());
-    // The work goes on if the client disconnects, so it holds the permit.
+    // The work continues if the client disconnects, so it holds the permit.
     let converted = repositories.with_files(repository.id, Some(&commit), move |files| {
         (scip::build(&body, &folder, files), files.commit().to_owned(), permit)
     });

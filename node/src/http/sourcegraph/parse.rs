@@ -104,7 +104,7 @@ fn is_balanced(tokens: &[Token]) -> bool {
 }
 
 /// Extracts the qualifiers that apply to all alternatives: in `repo:x a or b lang:go`, both do. If
-/// some stand between patterns, or the query has groups, each applies where it stands.
+/// some are between patterns, or the query has groups, each applies only to its own alternative.
 fn around_alternatives(tokens: Vec<Token>) -> (Vec<Token>, Vec<Token>) {
     let is_pattern = |token: &Token| matches!(token, Token::Pattern { .. });
     let first = tokens.iter().position(is_pattern);
