@@ -15,7 +15,7 @@ use super::tree::Trees;
 
 /// Minimum similarity of a renamed file in percent, as in git.
 const MIN_SIMILARITY: u8 = 50;
-/// Similarity from which a file of the same name is chosen without a look at the others.
+/// A file with the same name and at least this similarity is chosen without comparing the others.
 const SAME_NAME_SIMILARITY: u8 = 75;
 const PIECE_BYTES: usize = 64;
 const MAX_FILE_BYTES: u64 = 4 << 20;
