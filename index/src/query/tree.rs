@@ -123,9 +123,9 @@ pub enum Filter {
 /// Whether repositories of a kind are searched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Inclusion {
-    /// They are, together with all others.
+    /// Such repositories are searched with all others.
     Yes,
-    /// They are not.
+    /// Such repositories are left out.
     No,
     /// Only such repositories are searched.
     Only,
