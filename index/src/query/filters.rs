@@ -30,6 +30,7 @@ impl Interpreter<'_> {
         let text = term.value.text.as_str();
         let filter = match qualifier {
             Qualifier::Repository => return self.repository(term),
+            Qualifier::Set => return super::sets::node(term),
             Qualifier::Revision => return self.revisions(text, term.value.form, term),
             Qualifier::Organisation => self.organisation(term)?,
             Qualifier::Language => self.language(term)?,

@@ -46,9 +46,8 @@ pub(super) fn advice(name: &str, value: &str) -> Option<Advice> {
         "in" if value == "file" => leave_out("content is searched by default"),
         "in" if value == "path" => explain("put the word in `path:` instead"),
         "index" | "stable" if yes || no => leave_out("this changes nothing here"),
-        "context" => leave_out("there are no search contexts here"),
         "repogroup" => {
-            explain("name the repositories with `repo:`, `org:` or a regular expression")
+            explain("name the repositories with `set:`, `repo:`, `org:` or a regular expression")
         }
         "repohasfile" | "repohascommitafter" => {
             explain("repositories cannot be chosen by what is in them; use `repo:` or `org:`")

@@ -6,6 +6,7 @@ use super::history::Field;
 pub(super) enum Qualifier {
     Repository,
     Organisation,
+    Set,
     Path,
     File,
     Language,
@@ -52,7 +53,12 @@ impl Qualifier {
     pub(super) fn is_of_repositories(self) -> bool {
         matches!(
             self,
-            Self::Repository | Self::Organisation | Self::Is | Self::Archived | Self::Fork
+            Self::Repository
+                | Self::Organisation
+                | Self::Set
+                | Self::Is
+                | Self::Archived
+                | Self::Fork
         )
     }
 }
@@ -100,6 +106,10 @@ const NAMES: [(&str, Qualifier); 38] = [
 
 /// Finds a qualifier by name, ignoring case: Sourcegraph's users write `patternType:`.
 pub(super) fn find(name: &str) -> Option<Qualifier> {
+    // These are not in `NAMES`, because words that resemble them, such as `contexts:`, are frequent in code.
+    if name.eq_ignore_ascii_case("set") || name.eq_ignore_ascii_case("context") {
+        return Some(Qualifier::Set);
+    }
     NAMES
         .iter()
         .find(|(known, _)| known.eq_ignore_ascii_case(name))

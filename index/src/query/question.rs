@@ -84,8 +84,10 @@ fn qualifiers_at(input: &str, start: usize) -> Option<(Vec<Token>, usize)> {
     let mut term = qualified_term(input, start + usize::from(is_negated))?;
     let end = input.len() - input[term.position.end..].trim_start_matches(')').len();
     // The question mark of "… in lang:go?" is no part of the value.
-    if matches!(term.name, Name::Known(Qualifier::Language | Qualifier::Repository))
-        && term.value.form == Form::Bare
+    if matches!(
+        term.name,
+        Name::Known(Qualifier::Language | Qualifier::Repository | Qualifier::Set)
+    ) && term.value.form == Form::Bare
         && term.value.text.len() > 1
         && term.value.text.ends_with('?')
     {
@@ -120,7 +122,7 @@ fn group_at(input: &str, start: usize) -> Option<(Vec<Token>, usize)> {
         .then(|| (found.into_iter().map(|token| shifted(token, start)).collect(), start + length))
 }
 
-fn is_option(token: &Token) -> bool {
+pub(super) fn is_option(token: &Token) -> bool {
     use Qualifier::{Case, Count, PatternType, Select, Timeout, Type};
     let Token::Term(Term { name: Name::Known(qualifier), .. }) = token else { return false };
     matches!(qualifier, Type | Select | Count | Timeout | Case | PatternType)

@@ -28,7 +28,8 @@ use super::wording::Wording;
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Linguist's language names, for the parser.
-pub(crate) struct Linguist;
+#[derive(Clone, Copy, Debug)]
+pub struct Linguist;
 
 impl LanguageNames for Linguist {
     fn canonical(&self, name: &str) -> Option<&'static str> {

@@ -47,7 +47,7 @@ mod workers;
 
 pub use budget::Cancel;
 #[cfg(test)]
-pub(crate) use compile::Linguist;
+pub use compile::Linguist;
 pub use compile::{
     EachKind, about, conditions, depends_on_time, history_kind, meant, of_each_kind, together,
 };

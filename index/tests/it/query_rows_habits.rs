@@ -87,7 +87,7 @@ pub const SECTIONS: &[Section] = &[
         ("repo:has.file(path:go.mod) foo", "error not-supported-here at 0..26"),
         ("repo:contains.path(README) foo", "error not-supported-here at 0..26"),
         ("file:has.owner(x) foo", "error not-supported-here at 0..17"),
-        ("context:global foo", "error unknown-qualifier at 0..14, write foo"),
+        ("context:global foo", "(text \"foo\")"),
         ("fork:yes archived:yes foo", r#"(text "foo")"#),
         ("fork:only foo", r#"(and (fork only) (text "foo"))"#),
         ("visibility:public foo", "error unknown-qualifier at 0..17, write is:public foo"),

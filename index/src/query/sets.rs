@@ -1,0 +1,121 @@
+//! Finds and replaces `set:`, which names a set of repositories. Sets are stored outside of the index, so the caller
+//! replaces them with other qualifiers before a search. A set that is not replaced has no repositories.
+
+use std::ops::Range;
+
+use super::about::About;
+use super::error::{ErrorCode, QueryError};
+use super::interpret::quote;
+use super::lex::{Form, Name, PatternType, Term, Token};
+use super::names::NameMatch;
+use super::options::ParseOptions;
+use super::parse::{find_pattern_type, parse, quoted_phrase, read};
+use super::qualifiers::Qualifier;
+use super::question::is_option;
+use super::rewrite::without;
+use super::tree::{Filter, Matcher, Node, Pattern};
+
+/// Name of the set of all repositories.
+pub const GLOBAL_SET: &str = "global";
+
+pub(super) fn node(term: &Term) -> Result<Node, QueryError> {
+    let name = &term.value.text;
+    if term.value.form == Form::Slashes || name.is_empty() {
+        let message =
+            "`set:` is the name of a repository set, such as `payments` or `@ann/payments`";
+        return Err(QueryError::new(ErrorCode::InvalidValue, term.value.position.clone(), message));
+    }
+    Ok(match name.eq_ignore_ascii_case(GLOBAL_SET) {
+        true => Node::All,
+        // The name of a repository has no colon.
+        false => Node::Filter(Filter::Repository(NameMatch::Substring(format!("set:{name}")))),
+    })
+}
+
+/// Returns `None` if the structure of the query is invalid.
+fn tokens_of(input: &str, options: &ParseOptions<'_>) -> Option<Vec<Token>> {
+    read(input, find_pattern_type(input).ok()?, options).ok().map(|(tokens, _)| tokens)
+}
+
+/// Returns the name of each set in a query, with the position of its term.
+#[must_use]
+pub fn named_sets(input: &str, options: &ParseOptions<'_>) -> Vec<(String, Range<usize>)> {
+    let lower = input.to_ascii_lowercase();
+    if !lower.contains("set:") && !lower.contains("context:") {
+        return Vec::new();
+    }
+    let set = |token| match token {
+        Token::Term(Term { name: Name::Known(Qualifier::Set), value, position }) => {
+            Some((value.text, position))
+        }
+        _ => None,
+    };
+    tokens_of(input, options).into_iter().flatten().filter_map(set).collect()
+}
+
+/// Returns whether a query has `repo:` or `org:` without a negation directly before it.
+#[must_use]
+pub fn names_repositories(input: &str, options: &ParseOptions<'_>) -> bool {
+    let mut is_negated = false;
+    tokens_of(input, options).into_iter().flatten().any(|token| {
+        let was_negated = std::mem::replace(&mut is_negated, matches!(token, Token::Not(_)));
+        let Token::Term(Term { name: Name::Known(qualifier), .. }) = token else { return false };
+        !was_negated && matches!(qualifier, Qualifier::Repository | Qualifier::Organisation)
+    })
+}
+
+/// Returns a query with the same meaning in which groups are allowed. Phrases and plain texts are put in quotes.
+#[must_use]
+pub fn with_groups(input: &str, options: &ParseOptions<'_>) -> String {
+    let Some(tokens) = tokens_of(input, options) else {
+        return match parse(input, options).map(|query| query.root) {
+            Ok(Node::Pattern(Pattern { matcher: Matcher::Literal(text), .. })) => quote(&text),
+            _ => input.to_owned(),
+        };
+    };
+    if find_pattern_type(input) != Ok(PatternType::Phrase) {
+        return input.to_owned();
+    }
+    let mut text = input.to_owned();
+    for token in tokens.into_iter().rev() {
+        if let Token::Term(Term { name: Name::Known(Qualifier::PatternType), position, .. }) = token
+        {
+            text.replace_range(position, "patterntype:literal");
+        }
+    }
+    quoted_phrase(&text)
+}
+
+/// Returns the query with a filter that applies to all of its alternatives.
+#[must_use]
+pub fn restricted_to(input: &str, filter: &str, options: &ParseOptions<'_>) -> String {
+    let input = with_groups(input.trim(), options);
+    let (mut depth, mut has_alternatives, mut settings) = (0usize, false, Vec::new());
+    for token in tokens_of(&input, options).into_iter().flatten() {
+        match &token {
+            Token::Open(_) => depth += 1,
+            Token::Close(_) => depth = depth.saturating_sub(1),
+            Token::Or(_) => has_alternatives |= depth == 0,
+            Token::Term(term) => {
+                let is_kind = term.name == Name::Known(Qualifier::Is)
+                    && About::of_value(&term.value.text).is_some();
+                if is_kind || is_option(&token) && term.name != Name::Known(Qualifier::Case) {
+                    settings.push(term.position.clone());
+                }
+            }
+            Token::And(_) | Token::Not(_) => {}
+        }
+    }
+    if !has_alternatives {
+        return format!("{filter} {input}");
+    }
+    // Options cannot stand in parentheses.
+    let moved: String = settings.iter().map(|at| format!(" {}", &input[at.clone()])).collect();
+    let mut rest = input.clone();
+    for position in settings.iter().rev() {
+        if rest.get(position.clone()).is_some() {
+            rest = without(&rest, position).unwrap_or_default();
+        }
+    }
+    format!("{filter} ({rest}){moved}")
+}
