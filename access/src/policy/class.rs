@@ -8,6 +8,7 @@ use cedar_policy::{Policy, PolicySet, ResourceConstraint};
 use uuid::Uuid;
 
 use super::resource::RepositoryAttributes;
+use super::sets::Membership;
 
 /// The attributes of a repository that a policy reads, as bits. Attributes with fewer distinct values come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,10 +24,11 @@ impl Reads {
     const TENANT: Self = Self(1 << 4);
     const DEFAULT_BRANCH: Self = Self(1 << 5);
     const OWNER: Self = Self(1 << 6);
-    const TOPICS: Self = Self(1 << 7);
-    const DESCRIPTION: Self = Self(1 << 8);
-    const NAME: Self = Self(1 << 9);
-    const ID: Self = Self(1 << 10);
+    const SETS: Self = Self(1 << 7);
+    const TOPICS: Self = Self(1 << 8);
+    const DESCRIPTION: Self = Self(1 << 9);
+    const NAME: Self = Self(1 << 10);
+    const ID: Self = Self(1 << 11);
     pub(super) const EVERYTHING: Self = Self(u16::MAX);
 
     /// Returns the attributes that the policy's scope and conditions can read, or everything if that is uncertain.
@@ -81,6 +83,7 @@ impl Reads {
             "archived" => Self::ARCHIVED,
             "tenant" => Self::TENANT,
             "owner" => Self::OWNER,
+            "sets" => Self::SETS,
             "topics" => Self::TOPICS,
             "description" => Self::DESCRIPTION,
             "defaultBranch" => Self::DEFAULT_BRANCH,
@@ -107,6 +110,7 @@ pub(super) struct AttributeView {
     reads: Reads,
     /// String literals in the policies, which include all names of repositories.
     names: HashSet<String>,
+    pub(super) membership: Option<Membership>,
 }
 
 impl AttributeView {
@@ -120,12 +124,13 @@ impl AttributeView {
             reduce(policy, &text, &|one, other| [one, other].concat(), Vec::new())
                 .unwrap_or_default()
         });
-        Self { reads, names: names.collect() }
+        Self { reads, names: names.collect(), membership: None }
     }
 
     #[cfg(test)]
     pub(super) fn everything() -> Self {
-        Self { reads: Reads::EVERYTHING, names: HashSet::new() }
+        let membership: Membership = std::sync::Arc::new(|_: &RepositoryAttributes<'_>| 0);
+        Self { reads: Reads::EVERYTHING, names: HashSet::new(), membership: Some(membership) }
     }
 
     /// Returns whether almost every repository has a separate class.
@@ -156,6 +161,7 @@ impl AttributeView {
             public: reads(Reads::PUBLIC).then_some(repository.public),
             fork: reads(Reads::FORK).then_some(repository.fork),
             archived: reads(Reads::ARCHIVED).then_some(repository.archived),
+            sets: self.membership.as_ref().filter(|_| reads(Reads::SETS)).map(|of| of(repository)),
             topics: reads(Reads::TOPICS).then_some(repository.topics),
             description: reads(Reads::DESCRIPTION).then_some(repository.description),
             default_branch: reads(Reads::DEFAULT_BRANCH).then_some(repository.default_branch),
@@ -199,6 +205,8 @@ pub(super) struct Class<T, L> {
     pub(super) public: Option<bool>,
     pub(super) fork: Option<bool>,
     pub(super) archived: Option<bool>,
+    /// The bits of a [`Membership`].
+    pub(super) sets: Option<u64>,
     pub(super) topics: Option<L>,
     pub(super) description: Option<T>,
     pub(super) default_branch: Option<T>,
@@ -215,6 +223,7 @@ impl Class<&str, &[String]> {
             public: self.public,
             fork: self.fork,
             archived: self.archived,
+            sets: self.sets,
             topics: self.topics.map(<[_]>::to_vec),
             description: text(self.description),
             default_branch: text(self.default_branch),

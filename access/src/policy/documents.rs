@@ -1,6 +1,6 @@
 //! Parsing and validation of policy documents.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use aws_lc_rs::digest::{Context, SHA256};
@@ -10,6 +10,7 @@ use cedar_policy::{Policy, PolicyId, PolicySet, Schema, ValidationMode, Validato
 use super::SCHEMA;
 use super::error::{Finding, PolicyError, position};
 use super::impossible;
+use super::sets::{self, MAX_SETS};
 
 /// Maximum number of documents in a set.
 pub const MAX_DOCUMENTS: usize = 500;
@@ -31,6 +32,8 @@ pub(super) struct Documents {
     pub(super) warnings: Vec<Finding>,
     /// Values that cannot occur, with the warnings about them.
     pub(super) impossible: Vec<(String, Finding)>,
+    /// Full names of the repository sets in the policies.
+    pub(super) sets: BTreeSet<String>,
 }
 
 impl Documents {
@@ -45,8 +48,12 @@ impl Documents {
         }
         let (schema, _) = Schema::from_cedarschema_str(SCHEMA).map_err(PolicyError::internal)?;
         let validator = Validator::new(schema);
-        let mut documents =
-            Self { policies: Vec::new(), warnings: Vec::new(), impossible: Vec::new() };
+        let mut documents = Self {
+            policies: Vec::new(),
+            warnings: Vec::new(),
+            impossible: Vec::new(),
+            sets: BTreeSet::new(),
+        };
         for (id, text) in texts {
             documents.add(id, text, &validator)?;
         }
@@ -92,6 +99,18 @@ impl Documents {
                 self.impossible.push((impossible.value, finding));
             }
             let (line, column) = position(text, start);
+            let refused = |message: String| {
+                invalid(vec![Finding { document: id.to_owned(), line, column, message }])
+            };
+            self.sets.extend(sets::named_by(policy).ok_or_else(|| {
+                let example = r#"`resource.sets.contains("@ann/payments")`"#;
+                refused(format!(
+                    "write the full name of a set, with the name in lower case: {example}"
+                ))
+            })?);
+            if self.sets.len() > MAX_SETS {
+                return Err(refused(format!("policies can name at most {MAX_SETS} sets")));
+            }
             self.policies.push(policy.new_id(PolicyId::new(format!("{id}:{line}:{column}"))));
         }
         Ok(())

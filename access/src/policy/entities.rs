@@ -25,6 +25,8 @@ pub(super) struct EntityTypes {
     repository: EntityTypeName,
     request: EntityTypeName,
     cluster: EntityTypeName,
+    /// The repository sets that the policies name.
+    pub(super) sets: Vec<String>,
 }
 
 /// A caller as a Cedar principal. It is built once and used for any number of resources.
@@ -51,6 +53,7 @@ impl EntityTypes {
             repository: name("CodeSearch::Repository")?,
             request: name("CodeSearch::Request")?,
             cluster: name("CodeSearch::Cluster")?,
+            sets: Vec::new(),
         })
     }
 
@@ -114,7 +117,13 @@ impl EntityTypes {
             let topics = topics.iter().cloned().map(RestrictedExpression::new_string);
             ("topics".to_owned(), RestrictedExpression::new_set(topics))
         });
-        entity(uid(&self.repository, &id), texts.chain(flags).chain(topics))
+        let sets = class.sets.map(|bits| {
+            let sets =
+                self.sets.iter().enumerate().filter(|(place, _)| bits & (1_u64 << *place) != 0);
+            let sets = sets.map(|(_, name)| RestrictedExpression::new_string(name.clone()));
+            ("sets".to_owned(), RestrictedExpression::new_set(sets))
+        });
+        entity(uid(&self.repository, &id), texts.chain(flags).chain(topics).chain(sets))
     }
 
     fn request(&self, request: &RequestAttributes<'_>) -> Result<Entity, PolicyError> {

@@ -13,6 +13,7 @@ mod layer;
 mod matrix;
 mod per_caller;
 mod resource;
+mod sets;
 #[cfg(test)]
 mod tests;
 mod verdict_cache;
@@ -29,6 +30,7 @@ pub use self::error::{Finding, PolicyError};
 pub use self::matrix::{Holder, Permission, PermissionChange};
 pub use self::per_caller::PerCaller;
 pub use self::resource::{RepositoryAttributes, RequestAttributes, Resource, host_of};
+pub use self::sets::{MAX_SETS, Membership};
 
 use self::documents::{Documents, STACK_BYTES};
 use self::entities::EntityTypes;
@@ -57,6 +59,7 @@ pub struct PolicyEvaluator {
     actions: BTreeMap<Action, ActionPolicies>,
     vocabulary: Vocabulary,
     known: VerdictCache,
+    sets_revision: Option<u128>,
 }
 
 /// The repositories on which a caller may perform an action.
@@ -82,8 +85,9 @@ impl PolicyEvaluator {
     }
 
     fn read(documents: &BTreeMap<String, String>) -> Result<Self, PolicyError> {
-        let Documents { policies, warnings, impossible } = Documents::read(documents)?;
-        let types = EntityTypes::new()?;
+        let Documents { policies, warnings, impossible, sets } = Documents::read(documents)?;
+        let mut types = EntityTypes::new()?;
+        types.sets = sets.into_iter().collect();
         let of_action =
             |action: &Action| Ok((*action, ActionPolicies::new(*action, &policies, &types)?));
         Ok(Self {
@@ -95,11 +99,38 @@ impl PolicyEvaluator {
             authorizer: Authorizer::new(),
             vocabulary: Vocabulary::of(&policies),
             known: VerdictCache::default(),
+            sets_revision: None,
         })
     }
 
     pub fn builtin() -> Result<Self, PolicyError> {
         Self::new(&BTreeMap::from([(DEFAULT_DOCUMENT.to_owned(), DEFAULT_POLICIES.to_owned())]))
+    }
+
+    /// Returns the full names of the repository sets that the policies name.
+    pub fn sets(&self) -> &[String] {
+        &self.types.sets
+    }
+
+    /// Supplies the members of [`Self::sets`]. Without them, a policy that reads `resource.sets` cannot be evaluated,
+    /// and permits nothing. `revision` must change whenever the members do; it extends the fingerprint.
+    #[must_use]
+    pub fn with_sets(mut self, revision: u128, membership: Membership) -> Self {
+        if self.sets().is_empty() {
+            return self;
+        }
+        for layer in self.actions.values_mut().flat_map(|policies| &mut policies.layers) {
+            layer.view.membership = Some(Membership::clone(&membership));
+        }
+        self.fingerprint = format!("{}-{revision:032x}", self.fingerprint);
+        self.known = VerdictCache::default();
+        self.sets_revision = Some(revision);
+        self
+    }
+
+    /// Returns the revision given to [`Self::with_sets`], if the policies name sets.
+    pub fn sets_revision(&self) -> Option<u128> {
+        self.sets_revision
     }
 
     /// Returns the SHA-256 of the documents and their ids, in hexadecimal digits.
