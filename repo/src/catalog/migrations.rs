@@ -44,6 +44,7 @@ migrations! {
     "20261223000021_restricting_forges",
     "20261223000022_servers",
     "20261226000055_scip",
+    "20261226000057_sets",
     "20261226000058_alerts",
 }
 

@@ -34,6 +34,7 @@ mod repositories;
 mod requests;
 mod restrictions;
 mod rows;
+pub mod saved;
 pub mod scip;
 mod sessions;
 mod shards;
