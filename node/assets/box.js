@@ -5,7 +5,7 @@ const list = $('#suggestions');
 // Colours. An input cannot have them, so a copy of its text lies over it.
 
 const QUALIFIERS = 'repo|r|org|user|path|file|f|lang|language|l|sym|symbol|content|c|rev|branch|b|type|select|is|archived|'
-  + 'fork|licen[cs]e|topic|author|label|state|milestone|mentions|created|updated|before|after|added|removed|message|committer|count|timeout|case|patterntype';
+  + 'fork|licen[cs]e|topic|set|context|author|label|state|milestone|mentions|created|updated|before|after|added|removed|message|committer|count|timeout|case|patterntype';
 /** Each group is named after the class that colours it in code. */
 const TOKENS = new RegExp([
   `(?<f>(?<=^|[\\s(])-?(?:${QUALIFIERS}):)`,

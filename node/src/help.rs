@@ -48,6 +48,7 @@ pub static PAGES: &[Page] = pages![
     "questions"
     "recovery"
     "repositories"
+    "saved-searches"
     "web"
 ];
 

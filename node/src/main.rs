@@ -20,6 +20,7 @@ mod grpc;
 mod help;
 mod http;
 mod mcp;
+mod saved;
 mod scip;
 mod serve;
 mod slots;

@@ -49,6 +49,7 @@ mod repo_set;
 mod repositories;
 mod requests;
 mod routing;
+mod saved;
 mod searching;
 mod serve;
 mod storage;

@@ -10,6 +10,7 @@ mod documents;
 pub mod identities;
 mod limits;
 mod policies;
+mod policy_sets;
 mod readers;
 mod replay;
 mod sessions;
@@ -180,10 +181,24 @@ impl Access {
         operation: &str,
         allowed: bool,
     ) -> Result<(), CatalogError> {
+        self.record_as(caller, action.name(), object, operation, allowed).await
+    }
+
+    /// Records a decision under the name of an action, which policies need not know.
+    pub async fn record_as(
+        &self,
+        caller: &Caller,
+        action: &str,
+        object: &Object,
+        operation: &str,
+        allowed: bool,
+    ) -> Result<(), CatalogError> {
         if !self.records(caller) {
             return Ok(());
         }
-        let event = AuditEvent::decision(caller, action, object, operation, allowed);
+        let event =
+            AuditEvent::decision(caller, Action::SearchRepository, object, operation, allowed);
+        let event = AuditEvent { action: action.to_owned(), ..event };
         self.manager.catalog().append_audit(&[event]).await.map(drop)
     }
 

@@ -11,8 +11,9 @@ use aeterna_access::policy::{PolicyError, PolicyEvaluator};
 use aeterna_repo::catalog::{Catalog, CatalogError, PolicyVersion};
 use parking_lot::{Mutex, RwLock};
 
-use super::Access;
 use super::documents::may_be_incomplete;
+use super::policy_sets::PolicySets;
+use super::{Access, Control};
 
 /// Interval at which newer policies are looked for.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -35,6 +36,8 @@ pub struct Policies {
     /// The newest version that may belong to a series of changes, and the time at which it was
     /// first seen.
     unsettled: Mutex<(u64, Instant)>,
+    /// Keeps a slow refresh from replacing newer sets with those that it read earlier.
+    refreshing: tokio::sync::Mutex<()>,
 }
 
 #[derive(Clone, Debug)]
@@ -80,9 +83,15 @@ pub enum LoadError {
 impl Policies {
     pub async fn load(source: PolicySource, catalog: &Catalog) -> Result<Self, LoadError> {
         let (version, documents) = read(&source, catalog, None).await?;
-        let now = RwLock::new(Arc::new(evaluator(documents.as_ref())?));
+        let now = RwLock::new(Arc::new(evaluator(documents.as_ref(), catalog).await?));
         let unsettled = Mutex::new((version, Instant::now()));
-        Ok(Self { source, now, version: Mutex::new(version), unsettled })
+        Ok(Self {
+            source,
+            now,
+            version: Mutex::new(version),
+            unsettled,
+            refreshing: Default::default(),
+        })
     }
 
     pub fn now(&self) -> Arc<PolicyEvaluator> {
@@ -103,19 +112,20 @@ impl Policies {
     }
 
     async fn refresh(&self, catalog: &Catalog) -> Result<(), LoadError> {
-        let mut newest = None;
+        let _alone = self.refreshing.lock().await;
+        let mut wanted = None;
         if let Some(version) = self.version() {
-            if catalog.newest_policy_version().await? <= version {
+            if catalog.newest_policy_version().await? > version {
+                let newest = catalog.policy_versions(None, 1).await?.pop();
+                wanted = newest.filter(|one| self.has_settled(one)).map(|one| one.version);
+            }
+            if wanted.is_none() && self.has_current_sets(catalog).await? {
                 return Ok(());
             }
-            newest = catalog.policy_versions(None, 1).await?.pop();
-            if newest.as_ref().is_some_and(|newest| !self.has_settled(newest)) {
-                return Ok(());
-            }
+            wanted = wanted.or(Some(version));
         }
-        let newest = newest.map(|newest| newest.version);
-        let (version, documents) = read(&self.source, catalog, newest).await?;
-        let policies = evaluator(documents.as_ref())?;
+        let (version, documents) = read(&self.source, catalog, wanted).await?;
+        let policies = evaluator(documents.as_ref(), catalog).await?;
         if policies.fingerprint() != self.now().fingerprint() {
             tracing::info!(version, fingerprint = policies.fingerprint(), "policies changed");
             for warning in policies.warnings() {
@@ -124,6 +134,13 @@ impl Policies {
         }
         self.set(version, Arc::new(policies));
         Ok(())
+    }
+
+    /// Returns whether the sets that the policies name are unchanged.
+    async fn has_current_sets(&self, catalog: &Catalog) -> Result<bool, CatalogError> {
+        let policies = self.now();
+        let Some(revision) = policies.sets_revision() else { return Ok(true) };
+        Ok(PolicySets::read(&policies, catalog).await?.revision() == revision)
     }
 
     /// Returns whether a version is final, and not part of a series of changes that is still going
@@ -140,8 +157,12 @@ impl Policies {
     }
 }
 
-fn evaluator(documents: Option<&BTreeMap<String, String>>) -> Result<PolicyEvaluator, PolicyError> {
-    documents.map_or_else(PolicyEvaluator::builtin, PolicyEvaluator::new)
+async fn evaluator(
+    documents: Option<&BTreeMap<String, String>>,
+    catalog: &Catalog,
+) -> Result<PolicyEvaluator, LoadError> {
+    let policies = documents.map_or_else(PolicyEvaluator::builtin, PolicyEvaluator::new)?;
+    Ok(PolicySets::read(&policies, catalog).await?.apply(policies)?)
 }
 
 /// Returns the documents of a version, or of the newest, and its number. `None` stands for the
@@ -228,7 +249,7 @@ impl Access {
         change: PolicyChange,
     ) -> Result<u64, PolicyChangeError> {
         let in_force = self.stored_policies()?;
-        let policies = PolicyEvaluator::new(&change.documents)?;
+        let policies = self.with_sets(PolicyEvaluator::new(&change.documents)?).await?;
         let catalog = self.manager.catalog();
         let expected = match change.expected {
             Some(expected) => expected,
@@ -238,6 +259,39 @@ impl Access {
             catalog.replace_policies(expected, &change.documents, by, &change.comment).await?;
         in_force.set(version, Arc::new(policies));
         Ok(version)
+    }
+
+    /// Gives policies the current members of the sets that they name.
+    pub(super) async fn with_sets(
+        &self,
+        policies: PolicyEvaluator,
+    ) -> Result<PolicyEvaluator, PolicyChangeError> {
+        Ok(PolicySets::read(&policies, self.manager.catalog()).await?.apply(policies)?)
+    }
+
+    /// Returns whether the policies in force, or newer ones that are about to be, name a set.
+    pub async fn policy_names_set(&self, full_name: &str) -> Result<bool, LoadError> {
+        let Some(Control { policies, .. }) = &self.control else { return Ok(false) };
+        let names_it = |one: &PolicyEvaluator| one.sets().iter().any(|name| name == full_name);
+        let (catalog, in_force) = (self.manager.catalog(), policies.version());
+        if names_it(&policies.now()) {
+            return Ok(true);
+        }
+        if in_force.is_some() && in_force == Some(catalog.newest_policy_version().await?) {
+            return Ok(false);
+        }
+        let (_, documents) = read(&policies.source, catalog, None).await?;
+        Ok(names_it(&evaluator(documents.as_ref(), catalog).await?))
+    }
+
+    /// Applies a changed set to the policies of this node at once.
+    pub async fn reload_sets(&self) {
+        let Some(Control { policies, .. }) = &self.control else { return };
+        if !policies.now().sets().is_empty()
+            && let Err(error) = policies.refresh(self.manager.catalog()).await
+        {
+            tracing::warn!(%error, "cannot reload the sets of the policies; the next poll tries again");
+        }
     }
 
     /// Refuses new policies with values that can never occur, as their conditions would have no

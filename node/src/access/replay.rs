@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
 
 use aeterna_access::action::ResourceKind;
 use aeterna_access::audit::{AuditEvent, Chain, Entitlements};
@@ -75,9 +74,10 @@ impl Access {
     pub async fn preview(
         &self,
         caller: &Caller,
-        others: Arc<PolicyEvaluator>,
+        others: PolicyEvaluator,
     ) -> Result<Preview, PolicyChangeError> {
         let control = self.control.as_ref().ok_or(PolicyChangeError::Off)?;
+        let others = self.with_sets(others).await?;
         let (policies, catalog) = (control.policies.now(), self.manager.catalog());
         let mut chains = catalog.audit_chains().await?;
         if caller.sign_in != SignIn::AdministratorToken {

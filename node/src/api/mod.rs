@@ -17,6 +17,7 @@ pub mod question;
 pub mod repos;
 pub mod requests;
 pub mod result;
+pub mod saved;
 pub mod search;
 pub mod sourcegraph;
 pub mod usage;

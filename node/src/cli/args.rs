@@ -13,6 +13,7 @@ use super::credential_args::CredentialArgs;
 use super::navigation_args::{PositionArgs, ScipArgs};
 use super::repo_args::SetArgs;
 use super::request_args::RequestArgs;
+use super::saved_args::{SavedArgs, SetsArgs};
 use super::search_args::SearchArgs;
 pub use super::server_args::ServerArgs;
 use super::usage_args::{NamedArgs, UsageArgs};
@@ -101,6 +102,10 @@ pub enum Command {
     Stop(ConfigArgs),
     /// Search the indexed repositories.
     Search(SearchArgs),
+    /// Manage saved searches.
+    Saved(SavedArgs),
+    /// Manage repository sets, which queries name with `set:`.
+    Set(SetsArgs),
     /// Find the definitions of the name at a position.
     Definitions(PositionArgs),
     /// Find the references to the name at a position.

@@ -33,6 +33,8 @@ pub mod repo_args;
 mod repos;
 mod request_args;
 mod requests;
+mod saved;
+mod saved_args;
 mod scip;
 mod search;
 mod search_args;
@@ -145,6 +147,8 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
         Command::Healthcheck(args) => block_on(local_server::healthcheck(&args)),
         Command::Stop(args) => block_on(local_server::stop(&args)),
         Command::Search(args) => block_on(search::run(&args)),
+        Command::Saved(args) => block_on(saved::searches(&args)),
+        Command::Set(args) => block_on(saved::sets(&args)),
         Command::Definitions(args) => block_on(navigation::run(Lookup::Definitions, &args)),
         Command::References(args) => block_on(navigation::run(Lookup::References, &args)),
         Command::Implementations(args) => block_on(navigation::run(Lookup::Implementations, &args)),

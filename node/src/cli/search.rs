@@ -6,7 +6,7 @@ use std::io::{self, BufWriter, IsTerminal, Write};
 
 use aeterna_index::TicketKind;
 use aeterna_index::query::tree::Count;
-use aeterna_index::query::{About, ParseOptions, Together, parse as parse_query};
+use aeterna_index::query::{About, ParseOptions, Together, parse as parse_query, restricted_to};
 use aeterna_index::search::{self as engine, Intent, SkipReason};
 use serde_json::Value;
 use tempfile::SpooledTempFile;
@@ -15,6 +15,7 @@ use super::client::{Client, ClientError};
 use super::grep_args::GrepArgs;
 use super::listing::{Listing, total};
 use super::print;
+use super::saved::find_search;
 use super::search_args::SearchArgs;
 use super::spool::SpooledAnswer;
 use super::terminal::printable;
@@ -25,12 +26,15 @@ use crate::api::search::{SearchAnswer, SearchParameters, Skipped};
 use crate::http::search::AnyLanguage;
 
 pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
+    let client = Client::new(&args.server.server)?;
     let mut words = args.query.clone();
+    if let Some(name) = &args.saved {
+        words = vec![narrowed(find_search(&client, name).await?.query, &words.join(" "))];
+    }
     if args.question {
         words.insert(0, QUESTION_PREFIX.trim_end().to_owned());
     }
     let (query, limit) = limited(args.grep.query(&words), args.limit);
-    let client = Client::new(&args.server.server)?;
     let is_question = engine::intent(&query) == Intent::Question;
     let search = Search { args, client: &client, limit, is_question };
     let outcome = match (args.json, is_question) {
@@ -45,6 +49,15 @@ pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
         }
         other => other,
     }
+}
+
+/// Returns a query that finds what both queries find.
+fn narrowed(saved: String, more: &str) -> String {
+    if more.is_empty() {
+        return saved;
+    }
+    let options = ParseOptions::new(&AnyLanguage);
+    restricted_to(&saved, restricted_to(more, "", &options).trim(), &options)
 }
 
 /// Applies the smaller of `--limit` and the query's `count:` to both. The query must change too,

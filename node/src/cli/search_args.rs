@@ -25,8 +25,11 @@ Examples:
 )]
 pub struct SearchArgs {
     /// The query; several words are joined by spaces.
-    #[arg(required_unless_present = "regexp", value_name = "QUERY")]
+    #[arg(required_unless_present_any = ["regexp", "saved"], value_name = "QUERY")]
     pub query: Vec<String>,
+    /// Run this saved search. A query narrows it.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["regexp", "fixed_strings"])]
+    pub saved: Option<String>,
     /// Print the HTTP API's JSON response.
     #[arg(long)]
     pub json: bool,

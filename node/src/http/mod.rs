@@ -44,6 +44,7 @@ pub mod related;
 pub mod repos;
 pub mod requests;
 mod restricted;
+mod saved;
 mod scip;
 pub mod search;
 mod sourcegraph;
@@ -78,6 +79,7 @@ use crate::cluster::Cluster;
 use crate::config::Config;
 use crate::first_pages::FirstPages;
 use crate::forges::Forges;
+use crate::saved::DefaultSets;
 use crate::stop::Stop;
 use crate::telemetry::Metrics;
 
@@ -105,6 +107,7 @@ pub struct AppState {
     /// One permit for each SCIP index that may be converted.
     pub uploads: Arc<Semaphore>,
     pub navigation: navigation::Navigator,
+    pub default_sets: DefaultSets,
     /// Recently renewed sign-ins of the command line.
     pub renewals: login::Renewals,
     pub stop: Stop,
@@ -149,6 +152,7 @@ impl AppState {
             histories: Semaphore::new(history::CONCURRENT),
             uploads: Arc::new(Semaphore::new(scip::CONCURRENT)),
             navigation: navigation::Navigator::default(),
+            default_sets: DefaultSets::new(tokio::runtime::Handle::current()),
             renewals: login::Renewals::default(),
             stop,
             started,
@@ -193,6 +197,11 @@ fn described(state: &Arc<AppState>) -> OpenApiRouter<Arc<AppState>> {
         .merge(compressed)
         .routes(routes!(search::get_search, search::post_search))
         .routes(routes!(stream::stream))
+        .routes(routes!(saved::list_sets))
+        .routes(routes!(saved::show_set, saved::save_set, saved::delete_set))
+        .routes(routes!(saved::choose_default_set))
+        .routes(routes!(saved::list_saved_searches))
+        .routes(routes!(saved::show_saved_search, saved::save_search, saved::delete_saved_search))
         .routes(routes!(navigation::definitions))
         .routes(routes!(navigation::references))
         .routes(routes!(navigation::implementations))

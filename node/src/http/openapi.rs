@@ -18,6 +18,7 @@ use utoipa::OpenApi;
     ),
     tags(
         (name = "search", description = "Searching"),
+        (name = "saved", description = "Repository sets and saved searches"),
         (name = "navigation", description = "Definitions, references and SCIP indexes"),
         (name = "repositories", description = "What is indexed"),
         (name = "access", description = "Sign-in, tokens, policies and the audit log"),

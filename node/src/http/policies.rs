@@ -103,7 +103,7 @@ pub async fn replace(
     if request.dry_run {
         let version = state.access.policy_version().unwrap_or(0);
         let preview = match state.access.is_on() {
-            true => Some(state.access.preview(&caller, Arc::new(new)).await?.into()),
+            true => Some(state.access.preview(&caller, new).await?.into()),
             false => None,
         };
         return Ok(Json(PolicyChanged { version, warnings, preview }));

@@ -29,6 +29,7 @@ use crate::api::problem::ProblemBody;
 use crate::api::search::{SearchAnswer, SearchParameters};
 use crate::config::Config;
 use crate::gather;
+use crate::saved;
 use crate::telemetry::Metrics;
 use crate::telemetry::request::{current, for_request};
 use crate::telemetry::traces;
@@ -292,13 +293,13 @@ pub fn of_one_kind(
         let detail = "the history is not indexed on this server; `history.max_commits` turns it on";
         return Err(Problem::new(StatusCode::BAD_REQUEST, "not-supported-here", detail));
     }
-    match &state.cluster {
+    saved::with_sets(state, caller, request, |request| match &state.cluster {
         Some(cluster) => {
             let here = (cluster, &state.access, &state.pages);
             gather::search(here, caller, request, output).map_err(Problem::from)
         }
         None => state.pages.search(request, output).map_err(Problem::from),
-    }
+    })
 }
 
 /// Searches this node or its cluster, sends the results to the output, and counts the search.
@@ -322,6 +323,7 @@ pub fn search(
             }
             state.manager.count_search(&caller.tenant);
             response.alerts.extend(timeout_alert(request));
+            response.alerts.extend(saved::default_alert(state, caller, &request.query));
             let steps: Vec<_> =
                 response.steps.iter().map(|step| (step.step, step.elapsed)).collect();
             state.metrics.search(response.elapsed, &steps);

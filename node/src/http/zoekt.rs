@@ -208,9 +208,10 @@ fn refused(detail: impl Into<String>) -> Problem {
 
 /// Builds the request for a query in this server's language.
 fn request_for(state: &AppState, caller: &Caller, query: String) -> Result<SearchRequest, Problem> {
+    // Zoekt's answers could not say that a default set was applied.
+    let q = format!("{}{query}", crate::saved::NO_DEFAULT);
     // Zoekt's statistics are derived from the explanation.
-    let parameters =
-        SearchParameters { q: query, explain: Some(true), ..SearchParameters::default() };
+    let parameters = SearchParameters { q, explain: Some(true), ..SearchParameters::default() };
     request_of(state, caller, parameters)
 }
 

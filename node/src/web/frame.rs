@@ -87,6 +87,7 @@ impl Visitor {
         let signs_in = self.has_sign_in();
         let all = [
             ("/repositories", "Repositories", true),
+            ("/saved", "Saved", true),
             ("/requests", "Requests", signs_in),
             ("/cluster", "Cluster", self.state.cluster.is_some() && self.may(Action::ViewCluster)),
             ("/tokens", "Tokens", signs_in && self.may(Action::ManageOwnTokens)),

@@ -44,6 +44,7 @@ pub mod query;
 mod repositories;
 mod requests;
 mod results;
+mod saved;
 mod scope;
 mod search;
 mod searches;
@@ -94,6 +95,15 @@ fn pages(api: Router<Arc<AppState>>, state: Arc<AppState>) -> Router<Arc<AppStat
         .route("/suggest", get(suggest::suggest))
         .route("/help", get(search::help))
         .route("/help/{*page}", get(help::page))
+        .route("/saved", get(saved::list_searches).post(saved::save_search))
+        .route("/saved/new", get(saved::new_search))
+        .route("/saved/edit", get(saved::edit_search))
+        .route("/saved/delete", post(saved::delete_search))
+        .route("/sets", get(saved::list_sets).post(saved::save_set))
+        .route("/sets/new", get(saved::new_set))
+        .route("/sets/edit", get(saved::edit_set))
+        .route("/sets/delete", post(saved::delete_set))
+        .route("/sets/default", post(saved::make_default))
         .route("/repositories", get(repositories::list).post(repositories::add))
         .route("/r/{*path}", get(files::get).post(repositories::change))
         .route("/requests", get(requests::list).post(requests::create))

@@ -14,6 +14,8 @@ const FILTERS: &[&str] = &[
     "r",
     "org",
     "user",
+    "set",
+    "context",
     "lang",
     "language",
     "l",
@@ -206,7 +208,7 @@ pub fn terms(query: &str) -> Vec<&str> {
 pub fn scope(query: &str) -> String {
     let names_repositories = |term: &&str| {
         name_and_value(term.trim_start_matches('-'))
-            .is_some_and(|(name, _)| matches!(name.as_str(), "repo" | "org"))
+            .is_some_and(|(name, _)| matches!(name.as_str(), "repo" | "org" | "set" | "context"))
     };
     let all = choices(query).into_iter();
     let all = all.filter(|choice| choice.terms.iter().all(names_repositories));

@@ -23,6 +23,7 @@ use super::frame::{Frame, Html, Pages, html, page, render, render_part};
 use super::phrase::{self, Phrase};
 use super::query::{Counting, Filter, counting, filters, parts, terms};
 use super::results::{Group, PAGE_BYTES, groups, passages};
+use super::saved::{Entry, saved_searches};
 use super::searches::within_limits;
 use super::switches::{Switch, switches};
 use super::visitor::Visitor;
@@ -48,6 +49,8 @@ const MAX_RESULTS: usize = 100;
 const MATCHES: usize = 100;
 /// Maximum number of repositories listed on a page without results.
 const LISTED_REPOSITORIES: u32 = 12;
+/// Maximum number of saved searches on the start page.
+const LISTED_SEARCHES: usize = 8;
 /// Changes that are shown on a page without results, and the time to find them.
 const CHANGES: usize = 3;
 const HISTORY_DEADLINE: Duration = Duration::from_secs(2);
@@ -101,6 +104,8 @@ struct Results {
     folded: Option<String>,
     /// A link to all results as CSV.
     export: Option<String>,
+    /// The query as a URL parameter, for the links that save it.
+    saving: String,
     /// Whether the query may be half typed. The script then waits for a pause before it shows this.
     is_doubtful: bool,
     pages: Pages,
@@ -153,6 +158,16 @@ struct Searched {
 #[template(path = "home.html")]
 struct Home {
     searched: Searched,
+    saved: Vec<Entry>,
+}
+
+impl Home {
+    async fn of(visitor: &Visitor) -> Result<Self, Problem> {
+        let mut saved = saved_searches(visitor).await?;
+        saved.sort_by_key(|entry| entry.summary.owner != visitor.caller.principal);
+        saved.truncate(LISTED_SEARCHES);
+        Ok(Self { searched: searched(visitor).await?, saved })
+    }
 }
 
 #[derive(Template)]
@@ -161,7 +176,7 @@ struct Help {}
 
 pub async fn home(visitor: Visitor) -> Result<Response, Problem> {
     let frame = Frame { is_search: true, ..visitor.frame("Search") };
-    page(&frame, &Home { searched: searched(&visitor).await? })
+    page(&frame, &Home::of(&visitor).await?)
 }
 
 pub async fn help(visitor: Visitor) -> Result<Response, Problem> {
@@ -174,7 +189,7 @@ pub async fn search(
 ) -> Result<Response, Problem> {
     if search.q.trim().is_empty() {
         return match search.part {
-            Some(_) => Ok(html(render_part(&Home { searched: searched(&visitor).await? })?)),
+            Some(_) => Ok(html(render_part(&Home::of(&visitor).await?)?)),
             None => home(visitor).await,
         };
     }
@@ -307,6 +322,7 @@ async fn shown(
         groups,
         folded,
         export,
+        saving: links::value(&search.q),
         is_doubtful,
         pages: Pages::new(&list, search.cursor.as_deref(), answer.next_cursor.as_deref()),
         nothing,
@@ -387,6 +403,7 @@ impl Results {
             groups: Vec::new(),
             folded: None,
             export: None,
+            saving: String::new(),
             is_doubtful: true,
             pages: Pages { first: restart, next: None },
             nothing: None,

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use aeterna_index::languages::Language;
-use aeterna_index::query::{About, quoted};
+use aeterna_index::query::{About, GLOBAL_SET, quoted};
 use aeterna_index::search::{SearchRequest, history_kind};
 use axum::Json;
 use axum::http::{StatusCode, header};
@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::code::plain;
 use super::facets::values_of;
 use super::query::{filter, name_and_value, scope, terms};
+use super::saved::{Entry, repository_sets, saved_searches};
 use super::searches::within_limits;
 use super::visitor::Visitor;
 use super::{links, text};
@@ -29,8 +30,8 @@ use crate::http::search::{of_one_kind, request_of};
 
 /// Maximum number of suggestions.
 const MAX_SUGGESTIONS: usize = 8;
-/// Maximum numbers of definitions, files and repositories for a plain word.
-const OF_PLAIN_WORD: [usize; 3] = [3, 2, 2];
+/// Maximum numbers of saved searches, definitions, files and repositories for a plain word.
+const OF_PLAIN_WORD: [usize; 4] = [2, 3, 2, 2];
 /// Characters from which a name is looked up. The index cannot narrow the search for fewer.
 const MIN_CHARACTERS: usize = 3;
 /// Results among which suggestions are chosen.
@@ -55,6 +56,7 @@ const QUALIFIERS: &[(&str, &str)] = &[
     ("patterntype:", "question for plain English, exact for matches alone"),
     ("content:", "text in files, not in their paths"),
     ("org:", "an organisation or user"),
+    ("set:", "a repository set"),
     ("license:", "a licence, such as MIT"),
     ("topic:", "repositories with this topic on their forge"),
     ("state:", "issues that are open or closed"),
@@ -195,6 +197,7 @@ impl Names<'_> {
     async fn of_qualifier(&self, name: &str, value: &str) -> Result<Vec<Suggestion>, Problem> {
         let found = match name {
             "repo" => self.repositories(value).await?,
+            "set" | "context" => self.sets(name, value).await?,
             "rev" => self.branches(value).await,
             "sym" => self.definitions(value).await?,
             "path" => self.files(value).await?,
@@ -211,8 +214,33 @@ impl Names<'_> {
         let (definitions, files) = (self.definitions(word).await?, self.files(word).await?);
         let repositories =
             if self.scope.is_empty() { self.repositories(word).await? } else { Vec::new() };
-        let lists = [definitions, files, repositories].into_iter().zip(OF_PLAIN_WORD);
+        let saved = self.saved(word).await?;
+        let lists = [saved, definitions, files, repositories].into_iter().zip(OF_PLAIN_WORD);
         Ok(lists.flat_map(|(list, most)| list.into_iter().take(most)).collect())
+    }
+
+    async fn sets(&self, qualifier: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {
+        let (sets, _) = repository_sets(self.visitor).await?;
+        let names = sets.iter().map(|set| (&*set.summary.reference, &*set.summary.description));
+        let typed = typed.to_lowercase();
+        let found = names
+            .chain([(GLOBAL_SET, "all repositories")])
+            .filter(|(name, _)| name.to_lowercase().contains(&typed));
+        Ok(found.map(|(name, about)| Suggestion::of_value(qualifier, name, about)).collect())
+    }
+
+    async fn saved(&self, typed: &str) -> Result<Vec<Suggestion>, Problem> {
+        let typed = typed.to_lowercase();
+        let all = saved_searches(self.visitor).await?.into_iter();
+        let suggestion = |Entry { summary, query, link, .. }: Entry| {
+            let about = plain(&query).into_owned();
+            Suggestion { text: query, about, target: None }.opening(
+                "Saved",
+                &summary.reference,
+                link,
+            )
+        };
+        Ok(all.filter(|entry| entry.summary.name.contains(&typed)).map(suggestion).collect())
     }
 
     /// Searches within the scope. Returns `None` if that makes no valid query, as while typing.

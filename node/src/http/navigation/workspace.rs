@@ -165,7 +165,7 @@ impl Workspace {
 
     pub fn search(&self, query: &str, files: usize) -> Found {
         let parameters = SearchParameters {
-            q: format!("{query} case:yes"),
+            q: format!("{}{query} case:yes", crate::saved::NO_DEFAULT),
             page_size: i64::try_from(self.state.config.max_page_size.min(files as u64)).ok(),
             chunks: Some(false),
             mode: Some(SearchMode::Exact),

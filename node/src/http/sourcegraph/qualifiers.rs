@@ -16,7 +16,7 @@ const NAMES: [(&str, &[&str]); 27] = [
     ("case", &[]),
     ("committer", &[]),
     ("content", &[]),
-    ("context", &[]),
+    ("context", &["set"]),
     ("count", &[]),
     ("file", &["f", "path"]),
     ("fork", &[]),
@@ -92,10 +92,9 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
         }
         ("visibility", "any") => Ok(all),
         ("visibility", "public" | "private") => Ok(filter(format!("is:{lower}"))),
-        // These have no effect here: everything is searched, and the order is always stable.
-        ("context", "global") | ("index", "yes" | "only") | ("stable", _) | ("patterntype", _) => {
-            Ok(all)
-        }
+        ("context", _) => Ok(filter(format!("set:{}", in_quotes(value)))),
+        // These have no effect here: everything is indexed, and the order is always stable.
+        ("index", "yes" | "only") | ("stable", _) | ("patterntype", _) => Ok(all),
         ("type", "diff" | "commit") => Ok(Meaning::Option(format!("type:{lower}"))),
         ("type" | "select" | "timeout", _) => {
             let option = format!("{name}:{}", in_quotes(value));

@@ -1,0 +1,9 @@
+//! Repository sets and saved searches: named items that have an owner and can be shared.
+
+mod defaults;
+pub mod definition;
+pub mod items;
+mod queries;
+
+pub use self::defaults::DefaultSets;
+pub use self::queries::{NO_DEFAULT, default_alert, resolve, with_sets};

@@ -1,0 +1,187 @@
+//! Replaces the sets in a query with their filters, on the node that was asked.
+//!
+//! Other nodes, caches and cursors get only the resolved text, so a changed set is a different query
+//! to them. That text can name repositories that the caller may not find, and must never be shown.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use aeterna_access::Caller;
+use aeterna_index::query::{
+    AlertCode, GLOBAL_SET, ParseOptions, Query, named_sets, names_repositories, parse,
+    restricted_to, simplify, with_groups,
+};
+use aeterna_index::search::{Alert, Linguist, SearchError, SearchRequest, SearchResponse, about};
+use aeterna_repo::catalog::saved::{SavedItem, SavedKind};
+use axum::http::StatusCode;
+
+use super::defaults::DefaultSet;
+use super::definition::filter_of;
+use super::items::{candidates, choose};
+use crate::api::search::Span;
+use crate::http::AppState;
+use crate::http::problem::Problem;
+
+/// Prefix of a query to which the caller's default set must not apply.
+pub const NO_DEFAULT: &str = "set:global ";
+/// A filter that every repository satisfies, and that can be negated.
+const EVERY_REPOSITORY: &str = "(fork:yes)";
+
+fn options() -> ParseOptions<'static> {
+    ParseOptions::new(&Linguist)
+}
+
+fn parsed(query: &str) -> Result<Query, Problem> {
+    parse(query, &options()).map_err(|error| SearchError::from(error).into())
+}
+
+/// Returns a query with the same meaning for the caller, without sets. The default set does not
+/// apply.
+pub async fn resolve(state: &AppState, caller: &Caller, query: &str) -> Result<String, Problem> {
+    let written = named_sets(query, &options());
+    if written.is_empty() {
+        return Ok(query.to_owned());
+    }
+    parsed(query)?;
+    let is_global = |name: &str| name.eq_ignore_ascii_case(GLOBAL_SET);
+    let plain = query.strip_prefix(NO_DEFAULT).filter(|rest| {
+        written.len() == 1 && !matches!(rest.split_whitespace().next(), Some("AND" | "OR"))
+    });
+    if let Some(plain) = plain {
+        return Ok(plain.to_owned());
+    }
+    let names: Vec<&str> =
+        written.iter().map(|(name, _)| &**name).filter(|name| !is_global(name)).collect();
+    let stored = candidates(state.manager.catalog(), SavedKind::Set, &names).await?;
+    let mut filters = Vec::new();
+    for (name, position) in &written {
+        filters.push(match is_global(name) {
+            true => EVERY_REPOSITORY.to_owned(),
+            false => {
+                let chosen = choose(SavedKind::Set, caller, name, &stored);
+                stored_filter(chosen.map_err(|problem| in_query(&problem, position))?)?
+            }
+        });
+    }
+    let mut text = with_groups(query, &options());
+    for ((_, position), filter) in named_sets(&text, &options()).into_iter().zip(filters).rev() {
+        text.replace_range(position, &filter);
+    }
+    checked(text)
+}
+
+/// Makes the error of a lookup an error of the query.
+fn in_query(problem: &Problem, position: &Range<usize>) -> Problem {
+    let detail = format!("{}; quote the term to search for it as text", problem.detail());
+    let mut problem = Problem::new(StatusCode::BAD_REQUEST, &problem.body().code, detail);
+    let span = Span { start: position.start as u64, end: position.end as u64 };
+    problem.body_mut().position = Some(span);
+    problem
+}
+
+fn stored_filter(item: &SavedItem) -> Result<String, Problem> {
+    let definition = serde_json::from_str(&item.definition).map_err(|error| {
+        tracing::error!(%error, set = item.name, "cannot read the definition of a set");
+        Problem::internal()
+    })?;
+    Ok(filter_of(&definition))
+}
+
+/// Checks a resolved query here, because the errors of a search would quote it.
+fn checked(text: String) -> Result<String, Problem> {
+    let is_structured = |query: Query| {
+        !query.alerts.iter().any(|alert| alert.code == AlertCode::LiteralQuery)
+            && named_sets(&text, &options()).is_empty()
+    };
+    if parse(&text, &options()).is_ok_and(is_structured) {
+        return Ok(text);
+    }
+    let detail = "the query is too long or too complex together with its sets; use fewer or \
+                  smaller sets, or `set:global` in place of your default set";
+    Err(Problem::new(StatusCode::BAD_REQUEST, "sets-too-large", detail))
+}
+
+/// Returns the caller's default set, unless the query chooses its own repositories.
+fn default_for(state: &AppState, caller: &Caller, query: &str) -> Option<Arc<DefaultSet>> {
+    if !named_sets(query, &options()).is_empty() {
+        return None;
+    }
+    let default = state.default_sets.of(state.manager.catalog(), caller)?;
+    (!names_repositories(query, &options()) && !about(query).is_of_accounts()).then_some(default)
+}
+
+/// Returns the alert that names the default set, if one applies to the query. Blocks.
+pub fn default_alert(state: &AppState, caller: &Caller, query: &str) -> Option<Alert> {
+    let default = default_for(state, caller, query)?;
+    let name = &default.full_name;
+    Some(match choose(SavedKind::Set, caller, name, &default.items) {
+        Ok(_) => Alert {
+            code: "default-set".to_owned(),
+            message: format!(
+                "only your default set `{name}` was searched; `set:global` searches all repositories"
+            ),
+            rewrite: Some(restricted_to(query, NO_DEFAULT.trim_end(), &options())),
+            position: None,
+        },
+        Err(_) => Alert {
+            code: "default-set-missing".to_owned(),
+            message: format!(
+                "all repositories were searched, because your default set `{name}` was deleted or \
+                 is no longer shared with you; choose another default"
+            ),
+            rewrite: None,
+            position: None,
+        },
+    })
+}
+
+/// Runs a search with its sets resolved, or in the caller's default set. Blocks.
+pub fn with_sets(
+    state: &AppState,
+    caller: &Caller,
+    request: &SearchRequest,
+    search: impl FnOnce(&SearchRequest) -> Result<SearchResponse, Problem>,
+) -> Result<SearchResponse, Problem> {
+    let typed = &request.query;
+    let default = default_for(state, caller, typed);
+    let default = default.as_ref().and_then(|default| {
+        choose(SavedKind::Set, caller, &default.full_name, &default.items).ok()
+    });
+    if default.is_none() && named_sets(typed, &options()).is_empty() {
+        return search(request);
+    }
+    let original = parsed(typed)?;
+    let query = match default {
+        Some(set) => checked(restricted_to(typed, &stored_filter(set)?, &options()))?,
+        None => state.default_sets.runtime.block_on(resolve(state, caller, typed))?,
+    };
+    if !typed.starts_with(NO_DEFAULT) {
+        state.metrics.usage(&caller.tenant, "set_search");
+    }
+    match search(&SearchRequest { query, ..request.clone() }) {
+        Ok(mut response) => {
+            as_typed(&mut response, original);
+            Ok(response)
+        }
+        Err(mut problem) => {
+            let body = problem.body_mut();
+            (body.position, body.rewrite) = (None, None);
+            Err(problem)
+        }
+    }
+}
+
+/// Replaces the parts of a response that quote the resolved query.
+fn as_typed(response: &mut SearchResponse, original: Query) {
+    let Query { root, alerts, unknown_attributes, .. } = original;
+    let is_reported = |message: &str| response.alerts.iter().any(|one| one.message == message);
+    let unknown = unknown_attributes.into_iter().map(|(_, alert)| alert);
+    let unknown = unknown.filter(|alert| is_reported(&alert.message));
+    let own: Vec<Alert> = alerts.into_iter().chain(unknown).map(Alert::from).collect();
+    response.alerts.retain(|alert| alert.position.is_none());
+    response.alerts.iter_mut().for_each(|alert| alert.rewrite = None);
+    response.alerts.splice(0..0, own);
+    if let Some(explain) = &mut response.explain {
+        explain.tree = simplify(root).to_string();
+    }
+}
