@@ -21,6 +21,7 @@ use crate::plan::Plan;
 use crate::query::Field;
 use crate::query::tree::{Filter, Scope};
 use crate::segment::View;
+use crate::segment::symbols::folded_name;
 use crate::segment::tables::{Blob, PATH_BLOCK, flag};
 use crate::shard::manifest::RepositoryState;
 use crate::shard::snapshot::Loaded;
@@ -112,7 +113,9 @@ impl SegmentCandidates<'_> {
         }
         let mut may = left.clone();
         if !is_empty {
-            may.and(&finder.evaluate(&query.expr, filters, &units, paths).may);
+            let defining = query.atoms.iter().map(|atom| finder.defining(atom));
+            let defining = defining.collect::<Result<Vec<_>, _>>()?;
+            may.and(&finder.evaluate(&query.expr, filters, (&units, &defining), paths).may);
         }
         let undefined = finder.undefined(&may);
         let bytes = finder.posting_bytes;
@@ -524,9 +527,30 @@ impl Finder<'_, '_> {
         set
     }
 
-    fn evaluate(&self, expr: &Expr, filters: &[Bits], units: &[Bits], paths: &[Bits]) -> Sets {
+    /// Returns the documents that may define an atom's name, if it has one and the names are indexed. A common name is
+    /// used in a thousand times as many documents.
+    fn defining(&self, atom: &Atom) -> Result<Option<Bits>, IndexError> {
+        let name =
+            atom.symbol.as_ref().and_then(|scope| folded_name(scope.name.as_ref()?.as_bytes()));
+        let (Some(name), Some(symbols)) = (name, &self.loaded.symbols) else { return Ok(None) };
+        // Documents with missing definitions remain, so that the answer can count them.
+        let incomplete = symbols.gaps().iter().map(|(blob, _)| *blob);
+        let mut set = Bits::none(self.documents());
+        for blob in symbols.defining(&name)?.into_iter().chain(incomplete) {
+            self.view.documents_of(blob).for_each(|document| set.insert(document));
+        }
+        Ok(Some(set))
+    }
+
+    fn evaluate(
+        &self,
+        expr: &Expr,
+        filters: &[Bits],
+        (units, defining): (&[Bits], &[Option<Bits>]),
+        paths: &[Bits],
+    ) -> Sets {
         let count = self.documents();
-        let recurse = |child: &Expr| self.evaluate(child, filters, units, paths);
+        let recurse = |child: &Expr| self.evaluate(child, filters, (units, defining), paths);
         match expr {
             Expr::All => Sets::exactly(Bits::all(count)),
             Expr::Nothing => Sets::exactly(Bits::none(count)),
@@ -538,6 +562,9 @@ impl Finder<'_, '_> {
                     let commits = self.view.commits();
                     may.and(&commits.messages);
                     may = commits.widened(&may);
+                }
+                if let Some(defining) = &defining[*number] {
+                    may.and(defining);
                 }
                 may.or(&paths[*number]);
                 Sets { may, sure: paths[*number].clone() }

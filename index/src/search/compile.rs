@@ -14,6 +14,7 @@ use crate::query::{
     self, About, Condition, Field, HistoryKind, LanguageNames, Meant, NameMatcher, ParseOptions,
     QueryError, Together, parse, simplify,
 };
+use crate::symbols::SymbolKind;
 use crate::symbols::package::components;
 use crate::ticket::Test;
 use crate::trigram::fold;
@@ -144,6 +145,22 @@ pub(crate) struct Atom {
 pub(crate) struct SymbolScope {
     /// Names that the path of enclosing definitions must end with, outermost first, in the atom's case.
     pub(crate) container: Vec<String>,
+    /// The only name that the pattern matches, apart from case, if it is like `/^name$/`.
+    pub(crate) name: Option<String>,
+    /// The kind in `select:`, if no other atom concerns definitions.
+    pub(crate) kind: Option<SymbolKind>,
+}
+
+impl SymbolScope {
+    fn new(pattern: &Pattern, container: Vec<String>) -> Self {
+        let anchored = match &pattern.matcher {
+            Matcher::Regex(source) => source.strip_prefix('^').and_then(|it| it.strip_suffix('$')),
+            Matcher::Literal(_) => None,
+        };
+        let is_plain =
+            |name: &&str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        Self { container, name: anchored.filter(is_plain).map(str::to_owned), kind: None }
+    }
 }
 
 pub(crate) enum CompiledFilter {
@@ -238,6 +255,7 @@ pub(crate) fn compile_query(text: &str) -> Result<Compiled, SearchError> {
     compiled.expr = compiled.lower(root, true)?;
     compiled.wording = Wording::of(&compiled.expr, &compiled.atoms, text);
     compiled.every_symbol()?;
+    compiled.select_kind();
     Ok(compiled)
 }
 
@@ -289,6 +307,16 @@ impl Compiled {
         Ok(())
     }
 
+    /// Lets verification skip definitions of other kinds, so that their documents do not fill the pages.
+    fn select_kind(&mut self) {
+        let mut scopes = self.atoms.iter_mut().filter_map(|atom| atom.symbol.as_mut());
+        if let (Some(Select::Symbol(kind)), Some(only), None) =
+            (&self.options.select, scopes.next(), scopes.next())
+        {
+            only.kind = *kind;
+        }
+    }
+
     fn lower(&mut self, node: Node, positive: bool) -> Result<Expr, SearchError> {
         Ok(match node {
             Node::All => Expr::All,
@@ -338,10 +366,10 @@ impl Compiled {
             Scope::Symbol { container } => {
                 let names = container.as_deref().map(components).unwrap_or_default();
                 let in_case = |name: String| in_case(&pattern, &name);
-                Some(SymbolScope { container: names.into_iter().map(in_case).collect() })
+                Some(SymbolScope::new(&pattern, names.into_iter().map(in_case).collect()))
             }
             Scope::Either | Scope::Content if wants_symbols => {
-                Some(SymbolScope { container: Vec::new() })
+                Some(SymbolScope::new(&pattern, Vec::new()))
             }
             _ => None,
         };

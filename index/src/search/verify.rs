@@ -11,6 +11,7 @@ use super::pace::{Pace, Stopped};
 use super::unit_cache::{Key, UnitCache};
 use crate::IndexError;
 use crate::query::HistoryKind;
+use crate::query::tree::Case;
 use crate::segment::symbols::StoredSymbol;
 use crate::segment::tables::{Blob, Piece};
 
@@ -398,8 +399,15 @@ impl<'a> Verifier<'a> {
         let mut offset = 0;
         let mut counted = (0, 0);
         let mut containers = Containers::new(&atom.pattern, &symbols, (segment, document));
+        // Letters that differ only in case can differ in length.
+        let name = scope.name.as_ref().filter(|_| atom.pattern.case == Case::Sensitive);
         for symbol in &symbols {
             self.pace.take(SYMBOL_STEPS)?;
+            if scope.kind.is_some_and(|kind| kind != symbol.kind)
+                || name.is_some_and(|name| name.len() != symbol.length as usize)
+            {
+                continue;
+            }
             let mut piece = None;
             while let Some(next) = pieces.peek() {
                 let next = candidates.view.pieces.get(*next);
