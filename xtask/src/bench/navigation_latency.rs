@@ -1,14 +1,16 @@
 //! `cargo xtask bench navigation-latency`: times lookups of the most common names of a repository on a running server.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
+use serde_json::Value;
 
-use super::http::Client;
+use super::http::{Answer, Client};
 use super::measure::Distribution;
+use crate::children;
 
 /// Number of files in which names are counted and clicked.
 const SAMPLED_FILES: usize = 1500;
@@ -16,6 +18,10 @@ const NAMES: usize = 50;
 const CLICKS_OF_NAME: usize = 4;
 /// A word that is no name in so many files is a keyword, or common in comments.
 const MAX_MISSES: usize = 4;
+const SECOND_PAGES: usize = 20;
+/// The head of the table in `docs/navigation-accuracy.md`.
+const HEADER: &str = "| request | count | median, ms | 95th percentile, ms | maximum, ms | places, median \
+                      | with a next page | incomplete |\n|---|---|---|---|---|---|---|---|";
 
 #[derive(clap::Args)]
 pub(super) struct Options {
@@ -28,44 +34,119 @@ pub(super) struct Options {
     /// The language whose names are clicked
     #[arg(long, default_value = "C")]
     language: String,
+    /// Print so many of the slowest clicks of each row
+    #[arg(long, default_value_t = 0, value_name = "NUMBER")]
+    slowest: usize,
 }
 
 /// The paths of the sampled files that have a word, each with a line in which it stands.
 type Uses = Vec<(String, usize)>;
 
+/// The answers to one kind of request.
+#[derive(Default)]
+struct Row {
+    /// Each with the position of its click.
+    times: Vec<(Duration, String)>,
+    places: Vec<usize>,
+    incomplete: usize,
+    continued: usize,
+}
+
+struct Bench<'a> {
+    client: Client,
+    options: &'a Options,
+    rows: BTreeMap<&'static str, Row>,
+}
+
+impl Bench<'_> {
+    /// Sends a request and records it in a row. Returns `None` if there is no name at the position.
+    fn ask(
+        &mut self,
+        row: &'static str,
+        click: &Click,
+        cursor: Option<&str>,
+    ) -> Result<Option<Value>> {
+        let (Click { name, path, line }, repo) = (click, &self.options.repo);
+        let mut query = Vec::from(
+            [("repo", repo), ("path", path), ("line", line), ("name", name)]
+                .map(|(key, value)| (key, value.as_str())),
+        );
+        query.extend(cursor.map(|cursor| ("cursor", cursor)));
+        let route = row.split(',').next().unwrap_or(row);
+        let answer = get(&self.client, &format!("/api/v1/{route}"), &query)?;
+        let position = format!("{path}:{line}:{name}");
+        let json = answer.json().with_context(|| position.clone())?;
+        if json["name"].is_null() {
+            return Ok(None);
+        }
+        let row = self.rows.entry(row).or_default();
+        row.times.push((answer.elapsed, position));
+        row.places.push(json["results"].as_array().map_or(0, Vec::len));
+        row.incomplete += usize::from(json["complete"] == false);
+        row.continued += usize::from(json["nextCursor"].is_string());
+        Ok(Some(json))
+    }
+
+    /// Asks as the web UI does, and then again. Returns the first page of references.
+    fn click(&mut self, click: &Click) -> Result<Option<Value>> {
+        if self.ask("definitions", click, None)?.is_none() {
+            return Ok(None);
+        }
+        let first = self.ask("references, first page", click, None)?;
+        self.ask("definitions, repeated", click, None)?;
+        self.ask("references, first page, repeated", click, None)?;
+        Ok(first)
+    }
+
+    fn print(self) {
+        for (title, Row { times, .. }) in &self.rows {
+            let mut times: Vec<_> = times.iter().collect();
+            times.sort_unstable();
+            for (time, position) in times.iter().rev().take(self.options.slowest) {
+                println!("{title}: {} ms at {position}", time.as_millis());
+            }
+        }
+        println!("\n{HEADER}");
+        for (title, Row { times, mut places, incomplete, continued }) in self.rows {
+            let times: Vec<Duration> = times.iter().map(|(time, _)| *time).collect();
+            let Distribution { count, p50, p95, max, .. } = Distribution::of(&times);
+            places.sort_unstable();
+            let places = places[places.len() / 2];
+            println!(
+                "| {title} | {count} | {p50:.0} | {p95:.0} | {max:.0} | {places} | {continued} | {incomplete} |"
+            );
+        }
+    }
+}
+
+struct Click {
+    name: String,
+    path: String,
+    line: String,
+}
+
 pub(super) fn run(options: &Options) -> Result<()> {
-    let client = Client::new(options.server);
-    let mut times: BTreeMap<(&str, bool), (Vec<Duration>, usize)> = BTreeMap::new();
-    let (mut clicked, mut names) = (Vec::new(), Vec::new());
-    for (name, uses) in common_words(&client, options)? {
+    let mut bench = Bench { client: Client::new(options.server), options, rows: BTreeMap::new() };
+    let (mut clicked, mut names, mut continued) = (HashSet::new(), Vec::new(), Vec::new());
+    for (name, uses) in common_words(&bench.client, options)? {
         let (mut clicks, mut misses) = (0, 0);
         for (path, line) in uses {
             if clicks == CLICKS_OF_NAME || misses == MAX_MISSES {
                 break;
             }
             // A file that was clicked before would be in the cache.
-            if clicked.contains(&path) {
+            if !clicked.insert(path.clone()) {
                 continue;
             }
-            let line = line.to_string();
-            let position =
-                [("repo", &*options.repo), ("path", &path), ("line", &line), ("name", &name)];
-            let mut is_name = true;
-            for (is_repeated, route) in
-                [false, true].into_iter().flat_map(|it| [(it, "definitions"), (it, "references")])
-            {
-                let answer = client.get(&format!("/api/v1/{route}"), &position)?;
-                let json = answer.json().with_context(|| format!("{name} in {path}:{line}"))?;
-                is_name = !json["name"].is_null();
-                if !is_name {
-                    break;
-                }
-                let (all, incomplete) = times.entry((route, is_repeated)).or_default();
-                all.push(answer.elapsed);
-                *incomplete += usize::from(json["complete"] == false);
+            let click = Click { name: name.clone(), path, line: line.to_string() };
+            let Some(first) = bench.click(&click)? else {
+                misses += 1;
+                continue;
+            };
+            clicks += 1;
+            if let (1, Some(cursor)) = (clicks, first["nextCursor"].as_str()) {
+                continued.push((click, cursor.to_owned()));
             }
-            *(if is_name { &mut clicks } else { &mut misses }) += 1;
-            clicked.push(path);
         }
         names.extend((clicks > 0).then_some(name));
         if names.len() == NAMES {
@@ -73,22 +154,27 @@ pub(super) fn run(options: &Options) -> Result<()> {
         }
     }
     ensure!(!names.is_empty(), "{} has no names in {}", options.repo, options.language);
-    println!("names: {}\n", names.join(" "));
-    println!(
-        "| lookup | clicks | incomplete | median, ms | 95th percentile, ms |\n|---|---|---|---|---|"
-    );
-    for ((route, is_repeated), (all, incomplete)) in times {
-        let Distribution { p50, p95, .. } = Distribution::of(&all);
-        let again = if is_repeated { ", repeated" } else { "" };
-        println!("| {route}{again} | {} | {incomplete} | {p50:.0} | {p95:.0} |", all.len());
+    // These come last, so that their files are not in the cache for the clicks.
+    for (click, cursor) in continued.iter().take(SECOND_PAGES) {
+        bench.ask("references, second page", click, Some(cursor.as_str()))?;
     }
+    println!("names: {}", names.join(" "));
+    bench.print();
     Ok(())
+}
+
+/// Sends a request, unless a signal has asked this program to stop.
+fn get(client: &Client, route: &str, query: &[(&str, &str)]) -> Result<Answer> {
+    if let Some(signal) = children::interrupted() {
+        bail!("stopped by signal {signal}");
+    }
+    client.get(route, query)
 }
 
 /// Returns the words of the sampled files, those in the most files first.
 fn common_words(client: &Client, options: &Options) -> Result<Vec<(String, Uses)>> {
     let query = format!("repo:{} lang:\"{}\" type:path count:all", options.repo, options.language);
-    let found = client.get("/api/v1/search", &[("q", &query)])?.json()?;
+    let found = get(client, "/api/v1/search", &[("q", &query)])?.json()?;
     let results = found["results"].as_array().context("the search has no results")?;
     let mut paths: Vec<&str> = results.iter().filter_map(|one| one["path"].as_str()).collect();
     // The order mixes folders, and is the same in each run.
@@ -96,7 +182,7 @@ fn common_words(client: &Client, options: &Options) -> Result<Vec<(String, Uses)
     let route = format!("/api/v1/repos/{}/file", options.repo.replace('/', "%2F"));
     let mut words: HashMap<String, Uses> = HashMap::new();
     for path in paths.iter().step_by(paths.len().div_ceil(SAMPLED_FILES).max(1)) {
-        let file = client.get(&route, &[("path", path)])?.json()?;
+        let file = get(client, &route, &[("path", path)])?.json()?;
         let text = file["content"].as_str().filter(|text| text.len() <= 1 << 20);
         let mut last_lines = HashMap::new();
         for (line, text) in (1..).zip(text.unwrap_or_default().lines()) {

@@ -6,8 +6,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use crate::{children, paths};
+use crate::{build, children, paths};
 
+const EXAMPLE: &str = "navigation";
 const GO_ORACLE: &str = "benches/navigation/oracle.go";
 /// The columns that `syntax/examples/navigation` prints.
 const HEADER: &str = "| folder | uses | first, by name | first | precision, by name | precision | recall \
@@ -29,19 +30,14 @@ pub(super) struct Options {
 pub(super) fn run(options: &Options) -> Result<()> {
     let section = children::section("bench: navigation");
     let root = paths::workspace()?;
+    // No figure depends on speed, so the build of the tests is good enough.
+    let arguments = [&["build", "--example", EXAMPLE][..], &build::AS_TESTED].concat();
+    let program = build::run_cargo(&root, &arguments)?.program(EXAMPLE)?;
     let mut rows = Vec::new();
     for folder in &options.folders {
         let folder = fs::canonicalize(folder)
             .with_context(|| format!("cannot read {}", folder.display()))?;
-        let mut example = Command::new("cargo");
-        example.current_dir(&root).args([
-            "run",
-            "--release",
-            "--package",
-            "aeterna-syntax",
-            "--example",
-            "navigation",
-        ]);
+        let mut example = Command::new(&program);
         example.arg(&folder).arg(oracle(&root, &folder)?);
         let output = children::output(example.arg(options.clicks.to_string()).arg(&options.show))?;
         let (shown, row) = output.trim_end().rsplit_once('\n').unwrap_or(("", output.trim_end()));
