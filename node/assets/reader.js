@@ -474,16 +474,39 @@ async function showPanel(wanted, takesFocus) {
   const body = await loadPanel(lookup(wanted, 'panel'));
   if (!body) return;
   panel.ariaBusy = null;
-  panel.lastChild.replaceChildren(...body.children);
+  fillPanel(panel, body);
   panel.scrollTop = 0;
+  if (document.activeElement === panel) $('a', panel)?.focus();
+  if ($('.pending', panel) && !await completePanel(panel, wanted)) return;
+  say($$('.certainty > summary', panel).map((group) => group.textContent).join(', ') || panel.lastChild.textContent);
+}
+
+/** Replaces the first page of uses with a longer list. Returns false if another name was chosen meanwhile. */
+async function completePanel(panel, wanted) {
+  const body = await loadPanel(lookup(wanted, 'whole'));
+  if (!body) return false;
+  if (body.isFailure) {
+    $('.pending', panel).replaceWith(...body.children);
+    return true;
+  }
+  const { scrollTop } = panel;
+  const focused = panel.lastChild.contains(document.activeElement) && document.activeElement;
+  const form = $('form', panel);
+  fillPanel(panel, body);
+  $('form', panel)?.replaceWith(form);
+  if (focused) (focused.isConnected ? focused : $$('a', panel).find((link) => link.href === focused.href) ?? panel).focus({ preventScroll: true });
+  panel.scrollTop = scrollTop;
+  return true;
+}
+
+function fillPanel(panel, body) {
+  panel.lastChild.replaceChildren(...body.children);
   // Links into this file only scroll, so the panel stays.
   const here = $('#lookup').pathname.replace('/-/name/', '/-/file/');
   for (const link of $$('a:not(.rest)', panel)) {
     const revision = new URL(link.href).searchParams.get('rev') ?? '';
     if (link.pathname === here && revision === code.dataset.revision) link.href = link.hash;
   }
-  if (document.activeElement === panel) $('a', panel)?.focus();
-  say($$('.certainty > summary', panel).map((group) => group.textContent).join(', ') || panel.lastChild.textContent);
 }
 
 const namesOf = (text) => (text ? wordsOf(text).words.filter((word) => !isIn(word, '.k, .c, .s, .hidden-char')) : []);

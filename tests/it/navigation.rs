@@ -1,5 +1,6 @@
 //! Tests of definitions and references of the name at a position.
 
+mod pages;
 mod scip;
 
 use serde_json::{Value, json};
@@ -139,8 +140,8 @@ fn references_are_grouped(server: &Server) {
     let expected = [
         "shop:cart/cart.go:8:16 sure",
         "shop:main.go:11:9 sure",
-        "shop:order/order.go:7:17 sameName",
         "shop:main.go:12:27 sameName",
+        "shop:order/order.go:7:17 sameName",
     ];
     let total = get("cart/cart.go&line=8&name=Total");
     assert_eq!(
@@ -156,8 +157,7 @@ fn references_are_grouped(server: &Server) {
 
     let cut = get("cart/cart.go&line=8&name=Total&files=1");
     assert_eq!(places(&cut), expected[..1]);
-    assert_eq!(cut.json()["complete"], false);
-    assert_eq!(cut.json()["skipped"][0]["reason"], "limitReached");
+    assert!(cut.json()["nextCursor"].is_string() && total.json()["nextCursor"].is_null());
     let implementations = server.get(&target("implementations", "main.go&line=11&name=Total"));
     assert_eq!(implementations.json()["skipped"][0]["reason"], "noScipIndex");
 }

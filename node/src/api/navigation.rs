@@ -30,9 +30,12 @@ pub struct PositionParameters {
     /// Lines of context above and below each result; default 0.
     #[param(maximum = 20)]
     pub context: Option<u32>,
-    /// Maximum number of files with results; default 100.
+    /// Maximum number of files in the answer; default 100. Without it, the first page of references
+    /// has only a few files.
     #[param(minimum = 1, maximum = 1000)]
     pub files: Option<u32>,
+    /// `nextCursor` of the previous page of references.
+    pub cursor: Option<String>,
 }
 
 impl PositionParameters {
@@ -83,12 +86,32 @@ pub struct Navigation {
     pub hover: Option<String>,
     /// The places, ordered by `confidence`.
     pub results: Vec<Place>,
-    /// Whether nothing was left out.
+    /// Whether nothing was left out, apart from later pages.
     pub complete: bool,
     /// What was left out and why: the reasons of a search, `limitReached`, `requestFailed`,
-    /// `notPermitted` and
-    /// `noScipIndex`.
+    /// `notPermitted` and `noScipIndex`.
     pub skipped: Vec<Skipped>,
+    /// Cursor of the next page of references; null on the last one.
+    pub next_cursor: Option<String>,
+}
+
+/// Default and maximum of [`PositionParameters::files`].
+pub const DEFAULT_FILES: u32 = 100;
+pub const MAX_FILES: u32 = 1_000;
+
+impl Navigation {
+    /// Appends the next page.
+    pub fn append(&mut self, next: Self) {
+        self.results.extend(next.results);
+        self.results.sort_by_key(|place| place.confidence);
+        for gap in next.skipped {
+            if self.skipped.iter().all(|known| known.message != gap.message) {
+                self.skipped.push(gap);
+            }
+        }
+        self.complete &= next.complete;
+        self.next_cursor = next.next_cursor;
+    }
 }
 
 /// How certain it is that a place belongs to the name.

@@ -1,6 +1,7 @@
 //! An in-memory cache with a size limit, which evicts the least recently used values.
 
 use std::collections::{BTreeMap, HashMap};
+use std::hash::Hash;
 use std::time::Instant;
 
 use axum::body::Bytes;
@@ -12,76 +13,88 @@ use super::{EXPIRES_AFTER, Store, Unavailable};
 /// Estimated memory of an entry besides its value.
 const ENTRY_BYTES: usize = 256;
 
-pub struct Memory {
+pub struct Memory<K = Key, V = Bytes> {
     /// Limit of the total size, in bytes.
     most: usize,
-    entries: Mutex<Entries>,
+    entries: Mutex<Entries<K, V>>,
 }
 
-#[derive(Default)]
-struct Entries {
-    by_key: HashMap<Key, Entry>,
+struct Entries<K, V> {
+    by_key: HashMap<K, Entry<V>>,
     /// Keys by the number of their last use, the oldest first.
-    by_use: BTreeMap<u64, Key>,
+    by_use: BTreeMap<u64, K>,
     /// Counter of uses.
     uses: u64,
     bytes: usize,
 }
 
-struct Entry {
-    value: Bytes,
+struct Entry<V> {
+    value: V,
+    bytes: usize,
     used: u64,
     expires: Instant,
 }
 
-impl Memory {
+impl<K: Clone + Eq + Hash, V: Clone> Memory<K, V> {
     pub fn new(most: usize) -> Self {
-        Self { most, entries: Mutex::default() }
-    }
-}
-
-impl Store for Memory {
-    fn get(&self, key: &Key) -> Result<Option<Bytes>, Unavailable> {
-        let mut entries = self.entries.lock();
-        Ok(entries.get(key, Instant::now()))
+        Self { most, entries: Mutex::new(Entries::new()) }
     }
 
-    fn put(&self, key: &Key, value: Bytes) {
+    pub fn lookup(&self, key: &K) -> Option<V> {
+        self.entries.lock().get(key, Instant::now())
+    }
+
+    /// Stores a value that takes `bytes` of memory, unless that exceeds the limit.
+    pub fn insert(&self, key: K, value: V, bytes: usize) {
         let mut entries = self.entries.lock();
-        entries.remove(key);
-        if value.len() + ENTRY_BYTES <= self.most {
-            entries.insert(*key, value, Instant::now() + EXPIRES_AFTER);
+        entries.remove(&key);
+        if bytes + ENTRY_BYTES <= self.most {
+            entries.insert(key, value, bytes + ENTRY_BYTES, Instant::now() + EXPIRES_AFTER);
             entries.shrink_to(self.most);
         }
     }
 }
 
-impl Entries {
-    fn get(&mut self, key: &Key, now: Instant) -> Option<Bytes> {
-        let value = self.remove(key).filter(|entry| entry.expires > now)?;
-        self.insert(*key, value.value.clone(), value.expires);
-        Some(value.value)
+impl Store for Memory {
+    fn get(&self, key: &Key) -> Result<Option<Bytes>, Unavailable> {
+        Ok(self.lookup(key))
     }
 
-    fn insert(&mut self, key: Key, value: Bytes, expires: Instant) {
+    fn put(&self, key: &Key, value: Bytes) {
+        let bytes = value.len();
+        self.insert(*key, value, bytes);
+    }
+}
+
+impl<K: Clone + Eq + Hash, V: Clone> Entries<K, V> {
+    fn new() -> Self {
+        Self { by_key: HashMap::new(), by_use: BTreeMap::new(), uses: 0, bytes: 0 }
+    }
+
+    fn get(&mut self, key: &K, now: Instant) -> Option<V> {
+        let entry = self.remove(key).filter(|entry| entry.expires > now)?;
+        self.insert(key.clone(), entry.value.clone(), entry.bytes, entry.expires);
+        Some(entry.value)
+    }
+
+    fn insert(&mut self, key: K, value: V, bytes: usize, expires: Instant) {
         self.uses += 1;
-        self.bytes += value.len() + ENTRY_BYTES;
-        self.by_use.insert(self.uses, key);
-        self.by_key.insert(key, Entry { value, used: self.uses, expires });
+        self.bytes += bytes;
+        self.by_use.insert(self.uses, key.clone());
+        self.by_key.insert(key, Entry { value, bytes, used: self.uses, expires });
     }
 
-    fn remove(&mut self, key: &Key) -> Option<Entry> {
+    fn remove(&mut self, key: &K) -> Option<Entry<V>> {
         let entry = self.by_key.remove(key)?;
         self.by_use.remove(&entry.used);
-        self.bytes -= entry.value.len() + ENTRY_BYTES;
+        self.bytes -= entry.bytes;
         Some(entry)
     }
 
     fn shrink_to(&mut self, most: usize) {
         while self.bytes > most
-            && let Some((_, key)) = self.by_use.first_key_value()
+            && let Some((_, key)) = self.by_use.pop_first()
         {
-            let key = *key;
             self.remove(&key);
         }
     }
@@ -98,7 +111,7 @@ mod tests {
 
     #[test]
     fn the_values_that_were_used_last_stay() {
-        let memory = Memory::new(2 * (ENTRY_BYTES + 10));
+        let memory: Memory = Memory::new(2 * (ENTRY_BYTES + 10));
         let has = |number| matches!(memory.get(&key(number)), Ok(Some(_)));
         for number in [1, 2] {
             memory.put(&key(number), Bytes::from(vec![number; 10]));
@@ -118,8 +131,8 @@ mod tests {
 
     #[test]
     fn values_expire() {
-        let (mut entries, now) = (Entries::default(), Instant::now());
-        entries.insert(key(1), Bytes::from_static(b"value"), now + EXPIRES_AFTER);
+        let (mut entries, now) = (Entries::new(), Instant::now());
+        entries.insert(key(1), "value", 5, now + EXPIRES_AFTER);
         assert!(entries.get(&key(1), now).is_some());
         assert!(entries.get(&key(1), now + EXPIRES_AFTER).is_none());
         assert_eq!((entries.bytes, entries.by_use.len()), (0, 0));

@@ -19,7 +19,7 @@ use tokio::task::block_in_place;
 
 use self::flights::{Flight, FlightState, Flights};
 pub use self::key::{Digester, Key, Kind};
-use self::memory::Memory;
+pub use self::memory::Memory;
 use self::redis::Redis;
 pub use self::sets::RepositorySets;
 pub use self::value::Value;

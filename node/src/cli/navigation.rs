@@ -1,5 +1,6 @@
 //! `aeterna definitions`, `references` and `implementations`.
 
+use std::collections::HashSet;
 use std::io::{self, Write};
 
 use reqwest::Method;
@@ -10,14 +11,25 @@ use super::repos::print_json;
 use super::search::skipped_line;
 use super::terminal::printable;
 use super::{CommandError, Exit};
-use crate::api::navigation::{Lookup, Navigation, Place, PositionParameters};
+use crate::api::navigation::{
+    DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters,
+};
 
 pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
-    let position =
-        PositionParameters { rev: args.rev.clone(), files: args.files, ..args.position.clone() };
-    let request = client.request(Method::GET, &["api", "v1", lookup.as_str()]).query(&position);
-    let answer: Navigation = client.json(request).await?;
+    let ask = |files: u32, cursor: Option<String>| {
+        let (rev, files) = (args.rev.clone(), Some(files));
+        let position = PositionParameters { rev, files, cursor, ..args.position.clone() };
+        let request = client.request(Method::GET, &["api", "v1", lookup.as_str()]);
+        client.json::<Navigation>(request.query(&position))
+    };
+    let files = args.files.unwrap_or(DEFAULT_FILES);
+    let mut answer = ask(files.min(MAX_FILES), None).await?;
+    while let Some(cursor) = answer.next_cursor.clone()
+        && let left @ 1.. = files.saturating_sub(count_files(&answer))
+    {
+        answer.append(ask(left.min(MAX_FILES), Some(cursor)).await?);
+    }
     if args.json {
         print_json(&answer)?;
         return Ok(Exit::found(!answer.results.is_empty()));
@@ -34,5 +46,13 @@ pub async fn run(lookup: Lookup, args: &PositionArgs) -> Result<Exit, CommandErr
     for skipped in &answer.skipped {
         eprintln!("{}", skipped_line(skipped));
     }
+    if answer.next_cursor.is_some() {
+        eprintln!("incomplete: more files have this name; raise `--files` to list them");
+    }
     Ok(Exit::found(!answer.results.is_empty()))
+}
+
+fn count_files(answer: &Navigation) -> u32 {
+    let files = answer.results.iter().map(|place| (&place.repository, &place.path));
+    files.collect::<HashSet<_>>().len() as u32
 }

@@ -7,7 +7,9 @@ use super::query::split_name;
 use super::rows::{one_line, pieces};
 use super::source::Sources;
 use super::tools::{Arguments, Task};
-use crate::api::navigation::{Confidence, Lookup, Navigation, Place, PositionParameters};
+use crate::api::navigation::{
+    Confidence, DEFAULT_FILES, Lookup, Navigation, Place, PositionParameters,
+};
 
 /// With more definitions than this, only their first lines are shown.
 const MAX_WHOLE: usize = 4;
@@ -69,6 +71,11 @@ async fn find(
 ) -> Result<Navigation, Failure> {
     let found: Navigation = ask(api, Call::position(lookup, position)).await?;
     found.skipped.iter().for_each(|gap| answer.gap(gap.message.clone()));
+    if found.next_cursor.is_some() {
+        answer.gap(
+            "only the nearest files are listed; call `references` without `at` for all".to_owned(),
+        );
+    }
     if found.name.is_none() && found.complete {
         let (line, name) = (position.line, position.name.as_deref().unwrap_or_default());
         return Err(Failure(format!("the code of line {line} has no name `{name}`")));
@@ -88,6 +95,7 @@ fn position(arguments: &Arguments) -> Result<PositionParameters, Failure> {
         rev: arguments.text("revision").map(str::to_owned),
         name: Some(name),
         context: Some(arguments.context() as u32),
+        files: Some(DEFAULT_FILES),
         ..line
     })
 }

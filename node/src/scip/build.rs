@@ -1,6 +1,6 @@
 //! Reads an uploaded index, compares it with the files of its commit, and encodes it.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::io::{self, BufRead, BufReader, Read};
 
 use aeterna_index::encoding;
@@ -13,8 +13,8 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::fields::{self, Field};
 use super::format::{
-    Directory, FILES_PER_BLOCK, FileBlock, MAX_BLOCK_BYTES, Meaning, Meanings, SYMBOLS_PER_BLOCK,
-    Symbol, SymbolBlock, VERSION, content_key, pack,
+    Directory, FILES_PER_BLOCK, FileBlock, KEY_BITS, MAX_BLOCK_BYTES, Meaning, Meanings,
+    SYMBOLS_PER_BLOCK, Symbol, SymbolBlock, VERSION, content_key, pack,
 };
 use super::words::{Located, Positions, Unit};
 
@@ -26,6 +26,7 @@ const MAX_DOCUMENT_BYTES: u64 = 64 << 20;
 /// Larger occurrences, descriptions of symbols and metadata are ignored.
 const MAX_ENTRY_BYTES: u64 = 1 << 20;
 const MAX_FILES: usize = 200_000;
+const MAX_SKIPPED_FILES: u64 = 1_000_000;
 const MAX_OCCURRENCES_OF_FILE: usize = 1 << 20;
 const MAX_SYMBOLS_OF_WORD: usize = 8;
 /// Maximum memory for the symbols of an index, and the estimate for one without its lists.
@@ -71,6 +72,8 @@ struct Builder<'a, 'f> {
     block: FileBlock,
     symbols: Vec<Symbol>,
     numbers: HashMap<Identity, u32>,
+    /// The symbols whose hover text a file stores.
+    described: HashSet<u32>,
     held_bytes: usize,
     stored_bytes: usize,
 }
@@ -97,6 +100,7 @@ pub fn build(body: &[u8], root: &str, files: &mut CommitFiles<'_>) -> Result<Bui
         block: FileBlock::default(),
         symbols: Vec::new(),
         numbers: HashMap::new(),
+        described: HashSet::new(),
         held_bytes: 0,
         stored_bytes: 0,
     };
@@ -124,6 +128,10 @@ fn shortened(name: &str) -> String {
 impl Builder<'_, '_> {
     fn read(&mut self, input: &mut impl BufRead) -> Result<(), BuildError> {
         while let Some(field) = fields::next(input, MAX_DOCUMENT_BYTES)? {
+            if self.built.skipped_files > MAX_SKIPPED_FILES {
+                let what = format!("{MAX_SKIPPED_FILES} files that do not fit the commit");
+                return Err(BuildError::TooLarge(what));
+            }
             match field {
                 (2, Field::Bytes(document)) => self.document(&document)?,
                 (2, Field::Skipped) => self.skip("a document that is too large"),
@@ -202,10 +210,6 @@ impl Builder<'_, '_> {
                 }
             }
         }
-        self.block.files.push(Meanings::encode(&text, &found, next_symbol));
-        if self.block.files.len() == FILES_PER_BLOCK {
-            self.store_files()?;
-        }
         self.directory.paths.push(path);
         self.directory.contents.push(content_key(&object));
         self.built.text_bytes += content.len() as u64;
@@ -215,7 +219,32 @@ impl Builder<'_, '_> {
                 self.describe(&decode(&bytes)?, file)?;
             }
         }
+        let mut meanings = Meanings::encode(&text, &found, next_symbol);
+        let hovers = self.take_hovers(&found, file);
+        if hovers.iter().map(|hover| hover.len() as u64 + 1).sum::<u64>() > MAX_BLOCK_BYTES {
+            return Err(too_large(MAX_BLOCK_BYTES as usize, "of hover texts in one file"));
+        }
+        meanings.set_hovers(&text, &hovers)?;
+        self.block.files.push(meanings);
+        if self.block.files.len() == FILES_PER_BLOCK {
+            self.store_files()?;
+        }
         Ok(())
+    }
+
+    /// Returns a text for each defining occurrence of a file: the hover text of a symbol that no
+    /// earlier file defines, and otherwise an empty one.
+    fn take_hovers(&mut self, found: &[(usize, Meaning)], file: u32) -> Vec<String> {
+        let defined = found.iter().filter(|(_, meaning)| meaning.is_definition);
+        let hovers = defined.map(|(_, meaning)| {
+            let Symbol { hover, defining_files, .. } = &mut self.symbols[meaning.symbol as usize];
+            if defining_files.first() != Some(&file) || hover.is_empty() {
+                return String::new();
+            }
+            self.described.insert(meaning.symbol);
+            std::mem::take(hover)
+        });
+        hovers.collect()
     }
 
     fn hold(&mut self, bytes: usize) -> Result<(), BuildError> {
@@ -254,7 +283,7 @@ impl Builder<'_, '_> {
         let Some(&number) = self.numbers.get(&identity(&information.symbol, file)) else {
             return Ok(());
         };
-        if self.symbols[number as usize].hover.is_empty() {
+        if self.symbols[number as usize].hover.is_empty() && !self.described.contains(&number) {
             let hover = hover(information);
             self.hold(hover.len())?;
             self.symbols[number as usize].hover = hover;
@@ -351,14 +380,14 @@ fn identity(symbol: &str, file: u32) -> Identity {
     let escaped = symbol.replace("  ", "\0");
     let parts = escaped.splitn(5, ' ').enumerate().filter(|(index, _)| *index != 3);
     let unversioned = parts.fold(0, |hash, (_, part)| xxh3_64_with_seed(part.as_bytes(), hash));
-    Identity { hash, key: (unversioned as u32).max(1) }
+    Identity { hash, key: ((unversioned >> (u64::BITS - KEY_BITS)) as u32).max(1) }
 }
 
 fn hover(information: &SymbolInformation) -> String {
     let signature = information.signature_documentation.iter().filter(|one| !one.text.is_empty());
     let signature = signature.map(|signature| format!("```\n{}\n```", signature.text));
     let parts: Vec<String> = signature.chain(information.documentation.iter().cloned()).collect();
-    let text = parts.join("\n\n");
+    let text = parts.join("\n\n").replace('\0', "");
     let text = text.trim();
     let end = text.floor_char_boundary(MAX_HOVER_BYTES);
     format!("{}{}", &text[..end], if end < text.len() { "…" } else { "" })

@@ -10,11 +10,13 @@ use prost::Message;
 
 use super::words::words;
 
-pub const VERSION: u32 = 1;
+pub const VERSION: u32 = 2;
 pub const FILES_PER_BLOCK: usize = 32;
 pub const SYMBOLS_PER_BLOCK: usize = 2048;
 /// Maximum size of a block before compression.
 pub const MAX_BLOCK_BYTES: u64 = 64 << 20;
+/// Keys are only compared among words with the same text, so three bytes of a varint are enough.
+pub const KEY_BITS: u32 = 21;
 const COMPRESSION_LEVEL: i32 = 12;
 
 pub fn pack(block: &impl Message) -> io::Result<Vec<u8>> {
@@ -96,6 +98,10 @@ pub struct Meanings {
     /// For each of these symbols, twice its distance from the next new one, plus 1 if it is defined.
     #[prost(uint32, repeated, tag = "5")]
     symbols: Vec<u32>,
+    /// A hover text for each defining occurrence, separated by NUL. They mostly repeat the file, so they
+    /// are compressed with its text as the dictionary.
+    #[prost(bytes = "vec", tag = "6")]
+    hovers: Vec<u8>,
 }
 
 impl Meanings {
@@ -123,6 +129,32 @@ impl Meanings {
             }
         }
         encoded
+    }
+
+    /// Stores one hover text for each defining occurrence, in their order.
+    pub fn set_hovers(&mut self, text: &str, hovers: &[String]) -> io::Result<()> {
+        if hovers.iter().any(|hover| !hover.is_empty()) {
+            // No UTF-8 begins with the magic number of a trained dictionary.
+            let mut compressor =
+                zstd::bulk::Compressor::with_dictionary(COMPRESSION_LEVEL, text.as_bytes())?;
+            self.hovers = compressor.compress(hovers.join("\0").as_bytes())?;
+        }
+        Ok(())
+    }
+
+    /// Returns the hover text of a symbol that the file defines.
+    pub fn hover(&self, text: &str, symbol: u32) -> io::Result<Option<String>> {
+        if self.hovers.is_empty() {
+            return Ok(None);
+        }
+        let mut hovers = String::new();
+        let decoder = zstd::Decoder::with_dictionary(self.hovers.as_slice(), text.as_bytes())?;
+        decoder.take(MAX_BLOCK_BYTES).read_to_string(&mut hovers)?;
+        let occurrences = self.decode(text).into_iter().flatten();
+        let mut defined =
+            occurrences.filter(|one| one.meaning.is_definition).zip(hovers.split('\0'));
+        let found = defined.find(|(one, hover)| one.meaning.symbol == symbol && !hover.is_empty());
+        Ok(found.map(|(_, hover)| hover.to_owned()))
     }
 
     /// Returns the occurrences in order; `None` if they were encoded for another text.
@@ -159,10 +191,9 @@ impl Meanings {
 
 #[derive(Clone, Debug, Default)]
 pub struct Symbol {
-    /// A hash that the symbol has in every index, or 0 if it is local. It is only compared among
-    /// words with the same text.
+    /// A hash of [`KEY_BITS`] that the symbol has in every index, or 0 if it is local.
     pub key: u32,
-    /// Markdown; may be empty.
+    /// Markdown without NUL. It is empty if the first defining file stores the text.
     pub hover: String,
     pub defining_files: Vec<u32>,
     /// The other files with the symbol.
@@ -173,7 +204,7 @@ pub struct Symbol {
 /// Symbols by column, which compresses better.
 #[derive(Message)]
 pub struct SymbolBlock {
-    #[prost(fixed32, repeated, tag = "1")]
+    #[prost(uint32, repeated, tag = "1")]
     keys: Vec<u32>,
     /// Each text ends with NUL.
     #[prost(string, tag = "2")]
@@ -191,7 +222,7 @@ impl SymbolBlock {
         let (mut block, mut last) = (Self::default(), 0_u32);
         for symbol in symbols {
             block.keys.push(symbol.key);
-            block.hovers.extend(symbol.hover.split('\0').chain(["\0"]));
+            block.hovers.extend([symbol.hover.as_str(), "\0"]);
             for list in [&symbol.defining_files, &symbol.using_files, &symbol.implementations] {
                 block.lengths.push(list.len() as u32);
                 for entry in list {

@@ -16,7 +16,9 @@ use super::query::filter;
 use super::scope::{self, Scope};
 use super::visitor::Visitor;
 use super::{links, signature};
-use crate::api::navigation::{Confidence, Lookup as Kind, Navigation, Place, PositionParameters};
+use crate::api::navigation::{
+    Confidence, DEFAULT_FILES, Lookup as Kind, Navigation, Place, PositionParameters,
+};
 use crate::api::repos::Repository;
 use crate::api::search::SearchResult;
 use crate::http::navigation::{family, symbol, word};
@@ -28,6 +30,8 @@ const MAX_NAME: usize = 200;
 const MAX_DEFINITIONS: usize = 8;
 /// Maximum number of files that one search returns.
 const MAX_FILES: u64 = 20;
+/// The fragment with only the first page of references. The script then asks for the whole panel.
+const QUICK_PART: &str = "panel";
 
 /// A name, and the file in which it stands.
 struct Lookup<'a> {
@@ -124,7 +128,8 @@ impl Lookup<'_> {
             column: wanted.column,
             name: Some(self.name.to_owned()),
             context: (kind != Kind::References).then_some(signature::CONTEXT as u32),
-            files: None,
+            files: (wanted.part != QUICK_PART).then_some(DEFAULT_FILES),
+            cursor: None,
         };
         let uri = format!("/api/v1/{}?{}", kind.as_str(), position.encoded());
         match self.visitor.get::<Navigation>(&uri).await {
@@ -158,6 +163,10 @@ impl Lookup<'_> {
         (panel.definitions, panel.has_more_definitions) = listed(best(&found));
         (panel.implementations, panel.has_more_implementations) = listed(&implementations.results);
         panel.groups = origin.groups(&references, &self.used());
+        if references.next_cursor.is_some() {
+            panel.is_pending = wanted.part == QUICK_PART;
+            panel.has_more_files = true;
+        }
         for gap in [found, references, implementations].into_iter().flat_map(|one| one.skipped) {
             let note = format!("Incomplete: {}.", gap.message);
             if !panel.notes.contains(&note) {

@@ -64,6 +64,9 @@ pub struct Panel {
     pub implementations: Vec<Definition>,
     pub has_more_implementations: bool,
     pub groups: Vec<Group>,
+    /// Whether more files have the name, and whether the script is about to load some of them.
+    pub has_more_files: bool,
+    pub is_pending: bool,
     pub notes: Vec<String>,
     /// Titles and links of the complete searches.
     pub searches: Vec<(&'static str, String)>,
@@ -106,7 +109,8 @@ impl Origin<'_> {
     /// Groups the references by confidence. Links mark the matches of `query`.
     pub fn groups(&self, references: &Navigation, query: &str) -> Vec<Group> {
         let name = references.name.as_deref().unwrap_or_default();
-        let relation = if references.complete { Relation::Eq } else { Relation::Gte };
+        let is_all = references.complete && references.next_cursor.is_none();
+        let relation = if is_all { Relation::Eq } else { Relation::Gte };
         let count = |value: usize| Count { value: value as u64, relation };
         let mut groups = Vec::new();
         for places in references.results.chunk_by(|one, next| one.confidence == next.confidence) {

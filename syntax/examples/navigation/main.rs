@@ -13,7 +13,7 @@ use std::{env, fs};
 
 use aeterna_syntax::SymbolKind;
 use aeterna_syntax::navigation::{
-    Confidence, FileId, Files, Limits, Paths, Resolver, Search, Target,
+    Confidence, FileId, Files, Kinds, Limits, Paths, Resolver, Search, Target,
 };
 use aeterna_testkit::Random;
 use memory::Memory;
@@ -159,6 +159,7 @@ impl Bench {
             near,
             everywhere: false,
             defines: Some(name),
+            kinds: Kinds::Any,
             mentions: None,
             paths: &Paths::Any,
             extensions: &[],

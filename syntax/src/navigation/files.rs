@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::ParsedFile;
+use crate::SymbolKind;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct FileId {
@@ -19,6 +20,9 @@ pub trait Files {
     /// Returns `None` if the file is missing or cannot be parsed.
     fn parsed(&self, file: &FileId) -> Option<Arc<ParsedFile>>;
 
+    /// Announces the files that are read next, which can be parsed concurrently.
+    fn prefetch(&self, _files: &[FileId]) {}
+
     /// Returns the name of a repository, such as `owner/name`.
     fn repository(&self, root: u32) -> String;
 }
@@ -31,12 +35,38 @@ pub struct Search<'a> {
     pub everywhere: bool,
     /// The name of one of the file's symbols.
     pub defines: Option<&'a str>,
+    /// The kinds that this symbol can have.
+    pub kinds: Kinds,
     /// A whole word of the file.
     pub mentions: Option<&'a str>,
     pub paths: &'a Paths,
     /// Without dots. Any file matches an empty list.
     pub extensions: &'static [&'static str],
     pub limit: usize,
+}
+
+/// A condition on the kind of a symbol. It only saves reading: a search may ignore it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Kinds {
+    Any,
+    NotFields,
+    /// One of [`Kinds::TAGS`].
+    Tags,
+}
+
+impl Kinds {
+    /// What a name after `struct` and similar keywords of C can be, the most common first.
+    pub const TAGS: [SymbolKind; 4] =
+        [SymbolKind::Struct, SymbolKind::Enum, SymbolKind::Union, SymbolKind::Class];
+
+    #[must_use]
+    pub fn contains(self, kind: SymbolKind) -> bool {
+        match self {
+            Self::Any => true,
+            Self::NotFields => kind != SymbolKind::Field,
+            Self::Tags => Self::TAGS.contains(&kind),
+        }
+    }
 }
 
 /// A condition on paths. Folders have no slash at either end, and the top one is the empty string.
@@ -101,12 +131,18 @@ impl Search<'_> {
     }
 }
 
-/// Returns the number of steps up and down from one file's folder to another's.
+/// Orders files by the steps up and down from one file's folder to theirs.
+///
+/// Headers below a folder `include` serve all code beside that folder, so they come before any other file that is two
+/// steps away, and the innermost such folder is first.
 #[must_use]
-pub fn distance(from: &str, to: &str) -> usize {
+pub fn distance(from: &str, to: &str) -> impl Ord + use<> {
     let components = |path| folder(path).split('/').filter(|part| !part.is_empty());
     let shared = components(from).zip(components(to)).take_while(|(a, b)| a == b).count();
-    components(from).count() + components(to).count() - 2 * shared
+    let (up, down) = (components(from).count() - shared, components(to).count() - shared);
+    let is_shared_header = matches!(extension(to), "h" | "hh" | "hpp" | "hxx")
+        && components(to).take(shared + 1).any(|part| part == "include");
+    if is_shared_header { ((up + down).min(1), up, down) } else { (up + down, 0, 0) }
 }
 
 pub(super) fn folder(path: &str) -> &str {

@@ -15,7 +15,7 @@ mod model;
 mod parse;
 mod resolver;
 
-pub use files::{FileId, Files, Paths, Search, distance};
+pub use files::{FileId, Files, Kinds, Paths, Search, distance};
 pub use model::ParsedFile;
 pub use parse::MAX_FILE_BYTES;
 pub use resolver::{Confidence, Definition, Limits, Reference, Resolver, Target};

@@ -32,7 +32,9 @@ impl ParsedFile {
         let mut is_complete = false;
         if let Some((_, grammar, text)) = &source {
             let tree = extractor.tree(grammar, text)?;
-            builder.read(tree.root_node());
+            if !builder.read_tree(tree.root_node()) {
+                return Err(SymbolError::TimedOut { limit: Limits::default().time });
+            }
             is_complete = !tree.root_node().has_error();
         }
         builder.scope = ROOT;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use aeterna_syntax::languages::Language;
 use aeterna_syntax::navigation::{
-    Confidence, FileId, Limits, MAX_FILE_BYTES, ParsedFile, Paths, Resolver, Search,
+    Confidence, FileId, Kinds, Limits, MAX_FILE_BYTES, ParsedFile, Paths, Resolver, Search,
 };
 
 use crate::load;
@@ -97,6 +97,27 @@ fn deep_and_cyclic_code_is_answered() {
 }
 
 #[test]
+fn quadratic_work_on_a_tree_is_refused() {
+    let parse = |names: usize| {
+        let text = format!("int a{};", ",a".repeat(names));
+        ParsedFile::parse(Language::from_name("C").unwrap(), text.as_bytes())
+    };
+    assert!(parse(100).is_ok() && parse(20_000).is_err());
+}
+
+#[test]
+fn types_come_from_aliases_and_computed_members() {
+    crate::check(
+        "--- a.py\nclass ‹a›A:\n  def ‹run›run(self): pass\nclass B:\n  def run(self): pass\n\
+         Either = Union[\"«a»A\", str]\ndef f(one: Either):\n  one.«run»run()",
+    );
+    crate::check(
+        "--- a.ts\ninterface ‹s›State { ‹n›count: number }\nclass A extends Set {\n  [KEY]: «s»State;\n  \
+         f() { this[KEY] = { «n»count: 1 }; this[KEY].«n»count }\n}",
+    );
+}
+
+#[test]
 fn the_regex_of_a_search_matches_the_same_paths() {
     let near = FileId { root: 0, path: "a.go".into() };
     let paths = ["a.go", "ago", "x/a.go", "x/a.rs", "x/ba.go", "x/y/a.go", "ax/a.go", "z/x/a.go"];
@@ -113,6 +134,7 @@ fn the_regex_of_a_search_matches_the_same_paths() {
                 near: &near,
                 everywhere: false,
                 defines: None,
+                kinds: Kinds::Any,
                 mentions: None,
                 paths: condition,
                 extensions,

@@ -78,8 +78,9 @@ impl Files for Memory {
             (id != search.near, distance(&search.near.path, &id.path))
         });
         let files = numbers.into_iter().map(|number| &self.files[number]);
-        let defining = files
-            .filter(|file| search.defines.is_none_or(|name| file.symbols(name).next().is_some()));
+        let defines =
+            |file: &File, name: &str| file.symbols(name).any(|it| search.kinds.contains(it.kind));
+        let defining = files.filter(|file| search.defines.is_none_or(|name| defines(file, name)));
         defining.take(search.limit).map(|file| file.id.clone()).collect()
     }
 

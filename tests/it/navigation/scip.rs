@@ -121,6 +121,7 @@ fn an_index_is_exact_until_a_file_changes() {
     push(&server, &git, "app/animals.py", &format!("import os\n\n{ANIMALS}"));
     let definitions = || server.get(&target("definitions", DOG));
     assert_eq!(exact(&definitions()), ["shop:app/animals.py:10:9 sure"]);
+    assert_eq!(definitions().json()["hover"], "The <i>Dog</i> speaks.");
     let references = exact(&server.get(&target("references", DOG)));
     let sure = ["app/main.py:2:33", "app/main.py:3:9", "app/animals.py:10:9"];
     assert_eq!(references[..3], sure.map(|place| format!("shop:{place} sure")));
@@ -144,6 +145,8 @@ fn the_index_answers(server: &Server) {
     assert_eq!(dog.json()["hover"], "The <i>Dog</i> speaks.");
     let cat = get("definitions", "app/main.py&line=2&name=speak");
     assert_eq!(exact(&cat), ["shop:app/animals.py:5:9 sure"]);
+    assert_eq!(cat.json()["hover"], "The <i>Cat</i> speaks.");
+    assert_eq!(get("definitions", "app/animals.py&line=2&column=9").json().get("hover"), None);
     let expected = [
         "shop:app/main.py:2:33 sure",
         "shop:app/main.py:3:9 sure",

@@ -1,4 +1,4 @@
-//! What uploaded SCIP indexes know about the files of a lookup.
+//! Reads the symbols of the files of a lookup from uploaded SCIP indexes.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -17,12 +17,13 @@ use uuid::Uuid;
 use super::source::Source;
 use super::workspace::Workspace;
 use crate::scip::format::{
-    Directory, FileBlock, Occurrence, Symbol, SymbolBlock, VERSION, content_key, unpack,
+    Directory, FileBlock, Meanings, Occurrence, Symbol, SymbolBlock, VERSION, content_key, unpack,
 };
 
 /// Estimated memory of a block for each byte of its message.
 const MEMORY_PER_BYTE: usize = 6;
 const MAX_DEFINITIONS_IN_FILE: usize = 100;
+const MAX_IMPLEMENTATIONS: usize = 5_000;
 
 /// The upload and number of a block.
 pub type BlockKey = (Uuid, u32);
@@ -143,7 +144,7 @@ impl<'a> Indexes<'a> {
         prepare: impl FnOnce(M) -> T,
     ) -> Option<Arc<T>> {
         let state = &self.workspace.state;
-        if let Some(block) = state.navigation.blocks.get(&key) {
+        if let Some(block) = state.navigation.blocks.lookup(&key) {
             return block.downcast().ok();
         }
         let stored = self.workspace.wait(async {
@@ -158,7 +159,7 @@ impl<'a> Indexes<'a> {
         let unpacked = stored.and_then(|stored| unpack::<M>(&stored));
         let (message, bytes) = unpacked.map_err(|error| self.unreadable(key.0, &error)).ok()?;
         let block = Arc::new(prepare(message));
-        state.navigation.blocks.put(key, Arc::clone(&block) as Block, bytes * MEMORY_PER_BYTE);
+        state.navigation.blocks.insert(key, Arc::clone(&block) as Block, bytes * MEMORY_PER_BYTE);
         Some(block)
     }
 
@@ -167,10 +168,41 @@ impl<'a> Indexes<'a> {
         self.workspace.gap("requestFailed", &message, Some(&upload.to_string()));
     }
 
-    fn occurrences(&self, index: &Index, path: &str, source: &Source) -> Option<Vec<Occurrence>> {
+    /// Reads what an index stores about a file, if it was made from this content.
+    fn stored<T>(
+        &self,
+        index: &Index,
+        (path, source): (&str, &Source),
+        read: impl FnOnce(&Meanings) -> Option<T>,
+    ) -> Option<T> {
         let (block, at) = Directory::file_block(index.listing.number(path, source)?);
         let block = self.block((index.upload.id, block), |block: FileBlock| block)?;
-        block.files.get(at)?.decode(&source.text)
+        read(block.files.get(at)?)
+    }
+
+    fn occurrences(&self, index: &Index, path: &str, source: &Source) -> Option<Vec<Occurrence>> {
+        self.stored(index, (path, source), |meanings| meanings.decode(&source.text))
+    }
+
+    /// Returns a file as the indexer has read it.
+    fn indexed_source(&self, index: &Index, file: &FileId) -> Option<Arc<Source>> {
+        let now = self.workspace.source(file);
+        now.filter(|now| index.listing.number(&file.path, now).is_some())
+            .or_else(|| self.workspace.source_at(file, &index.upload.commit))
+    }
+
+    /// Returns the signature and documentation of a symbol.
+    pub fn hover(&self, known: &Known) -> Option<String> {
+        let Symbol { hover, defining_files, .. } = known.symbol();
+        if !hover.is_empty() {
+            return Some(hover.clone());
+        }
+        let file = known.index.files(defining_files.get(..1)?).pop()?;
+        let source = self.indexed_source(&known.index, &file)?;
+        self.stored(&known.index, (&*file.path, &*source), |meanings| {
+            let hover = meanings.hover(&source.text, known.number);
+            hover.map_err(|error| self.unreadable(known.index.upload.id, &error)).ok()?
+        })
     }
 
     /// Returns the occurrences of a file from the first index that has its path and content.
@@ -180,7 +212,10 @@ impl<'a> Indexes<'a> {
                 file.path.strip_prefix(&upload.root)?;
                 let listing = self.block((upload.id, 0), Listing::new)?;
                 if listing.directory.version != VERSION {
-                    self.unreadable(upload.id, &"a later release has stored it");
+                    self.unreadable(
+                        upload.id,
+                        &"another version of Aeterna has stored it; upload it again",
+                    );
                     return None;
                 }
                 let index = Index { root: file.root, upload: Rc::clone(upload), listing };
@@ -240,18 +275,12 @@ impl<'a> Indexes<'a> {
         Some(words)
     }
 
-    /// Returns where a file of the symbol's index defines it. In a file that has changed since, the
-    /// lines of these definitions are looked for.
+    /// Returns where a file of the symbol's index defines it. If the file has changed since, each
+    /// definition is found by the text of its line.
     pub fn definitions_in(&self, known: &Known, file: &FileId) -> Vec<Range<u32>> {
         let find = || {
             let (now, index) = (self.workspace.source(file)?, &known.index);
-            let then = match index.listing.number(&file.path, &now) {
-                Some(_) => Arc::clone(&now),
-                None => {
-                    let read = self.workspace.read(file, &index.upload.commit);
-                    self.workspace.wait(async { Ok(read.await) })??
-                }
-            };
+            let then = self.indexed_source(index, file)?;
             let mut found = self.occurrences(index, &file.path, &then)?;
             found.retain(|one| one.meaning.symbol == known.number && one.meaning.is_definition);
             if found.is_empty() {
@@ -268,7 +297,12 @@ impl<'a> Indexes<'a> {
     }
 
     pub fn implementations(&self, known: &Known) -> impl Iterator<Item = Known> {
-        let numbers = known.symbol().implementations.iter();
+        let numbers = &known.symbol().implementations;
+        if numbers.len() > MAX_IMPLEMENTATIONS {
+            let message = format!("only {MAX_IMPLEMENTATIONS} implementations are listed");
+            self.workspace.limit_reached(&message);
+        }
+        let numbers = numbers.iter().take(MAX_IMPLEMENTATIONS);
         numbers.filter_map(|number| self.known(&known.index, *number))
     }
 }

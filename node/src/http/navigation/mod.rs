@@ -1,8 +1,10 @@
 //! `/api/v1/definitions`, `/references` and `/implementations`.
 
-mod cache;
+mod candidates;
 mod exact;
+mod find;
 mod lookup;
+mod references;
 mod source;
 mod workspace;
 
@@ -18,10 +20,10 @@ use tokio_util::sync::CancellationToken;
 use tracing::Span;
 use utoipa::IntoResponses;
 
-use self::cache::Cache;
 use self::exact::{Block, BlockKey};
 pub use self::lookup::family;
 use self::lookup::{Hit, Subject};
+use self::references::{PAGE_BYTES, Page, QUICK_PAGE_BYTES};
 use self::source::Source;
 use self::workspace::{HOME, Root, SourceKey, Workspace};
 pub use self::workspace::{symbol, word};
@@ -31,39 +33,40 @@ use super::in_process::{InProcess, Routes};
 use super::problem::Problem;
 use super::search::{permit_of, within};
 use super::{AppState, blocking};
-use crate::api::navigation::{Lookup, Navigation, Place, PositionParameters};
+use crate::api::navigation::{
+    DEFAULT_FILES, Lookup, MAX_FILES, Navigation, Place, PositionParameters,
+};
 use crate::api::problem::ProblemBody;
+use crate::cache::Memory;
 use crate::telemetry::request::{current, for_request};
 
 /// Maximum number of lookups at once; each holds a thread and its files.
 const CONCURRENT: usize = 8;
 const SOURCE_CACHE_BYTES: usize = 128 << 20;
 const BLOCK_CACHE_BYTES: usize = 128 << 20;
-const FILES: u32 = 100;
-const MAX_FILES: u64 = 1_000;
 const MAX_CONTEXT: u64 = 20;
 /// Maximum number of occurrences of `name` in the line that are tried.
 const MAX_TRIES: usize = 16;
 
-/// What the lookups of a node share.
+/// The limit and the caches of a node's lookups.
 pub struct Navigator {
     lookups: Arc<Semaphore>,
-    sources: Cache<SourceKey, Arc<Source>>,
-    blocks: Cache<BlockKey, Block>,
+    sources: Memory<SourceKey, Arc<Source>>,
+    blocks: Memory<BlockKey, Block>,
 }
 
 impl Default for Navigator {
     fn default() -> Self {
         Self {
             lookups: Arc::new(Semaphore::new(CONCURRENT)),
-            sources: Cache::new(SOURCE_CACHE_BYTES),
-            blocks: Cache::new(BLOCK_CACHE_BYTES),
+            sources: Memory::new(SOURCE_CACHE_BYTES),
+            blocks: Memory::new(BLOCK_CACHE_BYTES),
         }
     }
 }
 
 #[derive(IntoResponses)]
-#[expect(dead_code, reason = "it only describes")]
+#[expect(dead_code, reason = "only the API description uses it")]
 enum LookupErrors {
     /// A parameter is wrong, or the position is outside of the file.
     #[response(status = 400, content_type = "application/problem+json")]
@@ -71,6 +74,9 @@ enum LookupErrors {
     /// The repository, the revision or the file is unknown.
     #[response(status = 404, content_type = "application/problem+json")]
     Missing(#[to_schema] ProblemBody),
+    /// The index has changed since the cursor was returned.
+    #[response(status = 410, content_type = "application/problem+json")]
+    Expired(#[to_schema] ProblemBody),
     /// The file is too large.
     #[response(status = 422, content_type = "application/problem+json")]
     TooLarge(#[to_schema] ProblemBody),
@@ -97,6 +103,9 @@ pub async fn definitions(
 }
 
 /// Finds the references to the name at a position, with its definitions.
+///
+/// Each page has the references in some files, the nearest files first. Without `files`, the first
+/// page is small, so that it comes at once.
 #[utoipa::path(
     get,
     path = "/api/v1/references",
@@ -137,7 +146,7 @@ async fn answer(
     position: PositionParameters,
     lookup: Lookup,
 ) -> Result<Json<Navigation>, Problem> {
-    let files = within("files", position.files.unwrap_or(FILES).into(), 1, MAX_FILES)? as usize;
+    let page = page(&position, lookup)?;
     let context = within("context", position.context.unwrap_or(0).into(), 0, MAX_CONTEXT)? as u32;
     let repository = by.repository(&state, &position.repo).await?;
     let longest = Duration::from_secs(state.config.search_queue_seconds);
@@ -157,9 +166,26 @@ async fn answer(
         let workspace = Workspace::new(state, by.caller, api, home(repository, &read), cancel);
         workspace.insert(file.clone(), Some(source));
         let start = Start { file, read, context };
-        Ok(Json(start.navigate(&workspace, lookup, &offsets, files)))
+        start.navigate(&workspace, lookup, &offsets, page).map(Json)
     };
     blocking::run(move || for_request(ids, work)).await?
+}
+
+fn page(position: &PositionParameters, lookup: Lookup) -> Result<Page, Problem> {
+    let files =
+        within("files", position.files.unwrap_or(DEFAULT_FILES).into(), 1, MAX_FILES.into())?
+            as usize;
+    let cursor = position.cursor.as_deref().map(|cursor| {
+        cursor.parse().ok().filter(|_| lookup == Lookup::References).ok_or_else(|| {
+            Problem::parameter(
+                "cursor",
+                "`cursor` must be the `nextCursor` of a page of references",
+            )
+        })
+    });
+    let is_quick = position.files.is_none() && cursor.is_none();
+    let bytes = if is_quick { QUICK_PAGE_BYTES } else { PAGE_BYTES };
+    Ok(Page { cursor: cursor.transpose()?, files, bytes })
 }
 
 /// Returns the indexed revision that is searched: the one that was read, or else the default branch.
@@ -220,14 +246,15 @@ impl Start {
         workspace: &Workspace,
         lookup: Lookup,
         offsets: &[u32],
-        files: usize,
-    ) -> Navigation {
+        page: Page,
+    ) -> Result<Navigation, Problem> {
         let mut answer = Navigation::default();
-        if let Some(mut subject) = Subject::at(workspace, self.file.clone(), offsets, files) {
-            let hits = subject.find(lookup).into_iter();
-            answer.results = hits.filter_map(|hit| self.place(workspace, hit)).collect();
-            let mut hovers = subject.symbols.iter().map(|known| &known.symbol().hover);
-            answer.hover = hovers.find(|hover| !hover.is_empty()).cloned();
+        if let Some(mut subject) = Subject::at(workspace, self.file.clone(), offsets, page.files) {
+            let (hits, next) = subject.find(lookup, page)?;
+            answer.results =
+                hits.into_iter().filter_map(|hit| self.place(workspace, hit)).collect();
+            answer.next_cursor = next.map(|cursor| cursor.to_string());
+            answer.hover = subject.symbols.iter().find_map(|known| subject.indexes.hover(known));
             (answer.name, answer.exact) = (Some(subject.name), !subject.symbols.is_empty());
             let home = workspace.root(HOME);
             if home.commit != self.read.1 {
@@ -242,7 +269,7 @@ impl Start {
             workspace.gap("fileNotIndexed", message, Some(&self.file.path));
         }
         answer.skipped = workspace.gaps();
-        Navigation { complete: answer.skipped.is_empty(), ..answer }
+        Ok(Navigation { complete: answer.skipped.is_empty(), ..answer })
     }
 
     fn place(&self, workspace: &Workspace, hit: Hit) -> Option<Place> {

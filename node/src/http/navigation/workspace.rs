@@ -5,16 +5,18 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
+use std::future::ready;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_access::{Action, Caller};
 use aeterna_index::RepositoryId;
+use aeterna_index::query::quoted;
 use aeterna_index::query::regex::escaped;
-use aeterna_index::query::{in_slashes, quoted};
-use aeterna_repo::{Readiness, Repository};
-use aeterna_syntax::navigation::{FileId, Files, MAX_FILE_BYTES, ParsedFile, Search, distance};
+use aeterna_repo::Repository;
+use aeterna_syntax::SymbolKind;
+use aeterna_syntax::navigation::{FileId, MAX_FILE_BYTES};
 use axum::http::{Method, StatusCode};
 use futures_util::{StreamExt, stream};
 use tokio::runtime::Handle;
@@ -24,6 +26,7 @@ use tokio_util::sync::CancellationToken;
 use super::source::Source;
 use crate::api::json;
 use crate::api::question::SearchMode;
+use crate::api::repos::File;
 use crate::api::search::{SearchAnswer, SearchParameters, SearchResult, Skipped};
 use crate::http::access::resource_of;
 use crate::http::in_process::InProcess;
@@ -35,8 +38,8 @@ const DEADLINE: Duration = Duration::from_secs(20);
 /// Maximum memory of the files of one lookup.
 const MAX_HELD_BYTES: usize = 96 << 20;
 const READ_AT_ONCE: usize = 4;
-/// Number of results among which the nearest ones are chosen.
-const NEAREST_AMONG: usize = 100;
+/// A search takes about as long as parsing so much text.
+const SEARCH_BYTES: usize = 6 << 10;
 const MAX_ITEMS_OF_GAP: usize = 10;
 /// The root of the repository that the lookup starts in.
 pub const HOME: u32 = 0;
@@ -65,15 +68,66 @@ pub struct Workspace {
     /// The object id of each file that a search has found, and a commit that has it.
     found: RefCell<HashMap<FileId, (String, String)>>,
     sources: RefCell<HashMap<FileId, Option<Arc<Source>>>>,
+    searches: RefCell<HashMap<String, Found>>,
     held_bytes: Cell<usize>,
+    work: Cell<usize>,
     gaps: RefCell<Vec<Skipped>>,
 }
 
 /// The files that a search has found.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Found {
-    pub files: Vec<FileId>,
-    pub has_more: bool,
+    /// With `select:symbol`, a file is listed with the kind of each of its symbols.
+    pub files: Vec<(FileId, Option<SymbolKind>)>,
+    /// The cursor of the next page.
+    pub next: Option<String>,
+}
+
+/// A file that may still have to be parsed.
+enum Fetched {
+    Parsed(Arc<Source>),
+    Text(SourceKey, String),
+}
+
+impl Fetched {
+    fn of(
+        state: &AppState,
+        repository: RepositoryId,
+        path: &Arc<str>,
+        file: File,
+    ) -> Result<Self, Problem> {
+        if file.content.len() > MAX_FILE_BYTES {
+            let most = MAX_FILE_BYTES >> 20;
+            let detail =
+                format!("names are not looked up in files of more than {most} MiB: {path}");
+            return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "file-too-large", detail));
+        }
+        let key = (repository, Arc::clone(path), file.object);
+        Ok(match state.navigation.sources.lookup(&key) {
+            Some(source) => Self::Parsed(source),
+            None => Self::Text(key, file.content),
+        })
+    }
+
+    fn text_bytes(&self) -> usize {
+        match self {
+            Self::Parsed(source) => source.text.len(),
+            Self::Text(_, text) => text.len(),
+        }
+    }
+
+    async fn parse(self, state: &AppState) -> Result<Arc<Source>, Problem> {
+        match self {
+            Self::Parsed(source) => Ok(source),
+            Self::Text(key, text) => {
+                let (_, path, object) = key.clone();
+                let source =
+                    Arc::new(blocking::run(move || Source::parse(&path, object, text)).await?);
+                state.navigation.sources.insert(key, Arc::clone(&source), source.size());
+                Ok(source)
+            }
+        }
+    }
 }
 
 impl Workspace {
@@ -95,7 +149,9 @@ impl Workspace {
             roots: RefCell::new(vec![Rc::new(home)]),
             found: RefCell::default(),
             sources: RefCell::default(),
+            searches: RefCell::default(),
             held_bytes: Cell::new(0),
+            work: Cell::new(0),
             gaps: RefCell::default(),
         }
     }
@@ -163,10 +219,23 @@ impl Workspace {
         format!("-repo:{home}{other} rev:HEAD")
     }
 
-    pub fn search(&self, query: &str, files: usize) -> Found {
+    /// Returns the bytes of text that were loaded so far, and [`SEARCH_BYTES`] for each search.
+    pub fn work(&self) -> usize {
+        self.work.get()
+    }
+
+    /// Returns the first page of a search, which runs only once in a lookup.
+    pub fn search_once(&self, query: &str, files: usize) -> Found {
+        let mut searches = self.searches.borrow_mut();
+        searches.entry(query.to_owned()).or_insert_with(|| self.search(query, files, None)).clone()
+    }
+
+    pub fn search(&self, query: &str, files: usize, cursor: Option<String>) -> Found {
+        self.work.set(self.work.get() + SEARCH_BYTES);
         let parameters = SearchParameters {
             q: format!("{}{query} case:yes", crate::saved::NO_DEFAULT),
             page_size: i64::try_from(self.state.config.max_page_size.min(files as u64)).ok(),
+            cursor,
             chunks: Some(false),
             mode: Some(SearchMode::Exact),
             ..SearchParameters::default()
@@ -183,8 +252,12 @@ impl Workspace {
         if !answer.complete {
             answer.skipped.into_iter().for_each(|gap| self.add_gap(gap));
         }
-        let files = answer.results.into_iter().filter_map(|result| self.file_of(result));
-        Found { files: files.collect(), has_more: answer.next_cursor.is_some() }
+        let files = answer.results.into_iter().filter_map(|result| {
+            let name = result.symbol.as_ref().map(|symbol| symbol.kind.as_str());
+            let kind = SymbolKind::ALL.iter().copied().find(|kind| Some(kind.as_str()) == name);
+            Some((self.file_of(result)?, kind))
+        });
+        Found { files: files.collect(), next: answer.next_cursor }
     }
 
     fn file_of(&self, result: SearchResult) -> Option<FileId> {
@@ -223,22 +296,29 @@ impl Workspace {
     }
 
     pub fn insert(&self, file: FileId, source: Option<Arc<Source>>) {
-        self.held_bytes.set(self.held_bytes.get() + source.as_ref().map_or(0, |one| one.size()));
+        if let Some(source) = &source {
+            self.held_bytes.set(self.held_bytes.get() + source.size());
+            self.work.set(self.work.get() + source.text.len());
+        }
         self.sources.borrow_mut().insert(file, source);
+    }
+
+    pub fn is_loaded(&self, file: &FileId) -> bool {
+        self.sources.borrow().contains_key(file)
     }
 
     /// Returns a file; `None` if its revision lacks it, or if it cannot be read.
     pub fn source(&self, file: &FileId) -> Option<Arc<Source>> {
-        self.load(std::slice::from_ref(file));
+        self.load(std::slice::from_ref(file), usize::MAX);
         self.sources.borrow().get(file)?.clone()
     }
 
-    /// Reads and parses files concurrently.
-    pub fn load(&self, files: &[FileId]) {
-        let is_missing = |file: &&FileId| !self.sources.borrow().contains_key(*file);
-        let missing: Vec<&FileId> = files.iter().filter(is_missing).collect();
+    /// Reads and parses files concurrently, up to the first one that would exceed `max_bytes` of
+    /// text. Returns the bytes of those before it.
+    pub fn load(&self, files: &[FileId], max_bytes: usize) -> usize {
+        let missing: Vec<&FileId> = files.iter().filter(|file| !self.is_loaded(file)).collect();
         if missing.is_empty() {
-            return;
+            return 0;
         }
         let has_room = |_: &&FileId| {
             let has_room = self.held_bytes.get() < MAX_HELD_BYTES;
@@ -247,28 +327,51 @@ impl Workspace {
             }
             has_room
         };
-        let reads = missing.into_iter().take_while(has_room).map(|file| async move {
-            let root = self.root(file.root);
-            let found = self.found.borrow().get(file).cloned();
-            let (object, commit) = found.unzip();
-            let key = object.map(|object| (root.repository.id, Arc::clone(&file.path), object));
-            let source = match key.and_then(|key| self.state.navigation.sources.get(&key)) {
-                Some(source) => Some(source),
-                None => self.read(file, commit.as_ref().unwrap_or(&root.commit)).await,
-            };
-            self.insert(file.clone(), source);
+        let fetches = missing.into_iter().take_while(has_room);
+        let fetches = fetches.map(|file| async move { (file, self.fetch(file).await) });
+        let mut bytes = 0;
+        let fitting = stream::iter(fetches).buffered(READ_AT_ONCE).take_while(|(_, fetched)| {
+            let size = fetched.as_ref().map_or(0, Fetched::text_bytes);
+            let fits = size <= max_bytes - bytes;
+            bytes += if fits { size } else { 0 };
+            ready(fits)
+        });
+        let parses = fitting.map(|(file, fetched)| async move {
+            let source = async { fetched?.parse(&self.state).await }.await;
+            self.insert(file.clone(), self.readable(file, source));
         });
         self.wait(async {
-            stream::iter(reads).buffer_unordered(READ_AT_ONCE).count().await;
+            parses.buffer_unordered(READ_AT_ONCE).count().await;
             Ok(())
         });
+        bytes
+    }
+
+    async fn fetch(&self, file: &FileId) -> Result<Fetched, Problem> {
+        let root = self.root(file.root);
+        let (repository, found) = (root.repository.id, self.found.borrow().get(file).cloned());
+        let (object, commit) = found.unzip();
+        let key = object.map(|object| (repository, Arc::clone(&file.path), object));
+        if let Some(source) = key.and_then(|key| self.state.navigation.sources.lookup(&key)) {
+            return Ok(Fetched::Parsed(source));
+        }
+        let commit = commit.as_ref().unwrap_or(&root.commit);
+        let read = self.api.file(&repository.to_string(), file.path.as_bytes(), commit).await?;
+        Fetched::of(&self.state, repository, &file.path, read)
     }
 
     /// Reads a file as it is in a commit.
-    pub async fn read(&self, file: &FileId, commit: &str) -> Option<Arc<Source>> {
+    pub fn source_at(&self, file: &FileId, commit: &str) -> Option<Arc<Source>> {
         let repository = self.root(file.root).repository.id;
-        match read(&self.state, &self.api, repository, &file.path, commit).await {
-            Ok((source, _)) => return Some(source),
+        let read = read(&self.state, &self.api, repository, &file.path, commit);
+        let read = self.wait(async { Ok(read.await) })?;
+        self.readable(file, read.map(|(source, _)| source))
+    }
+
+    /// Notes a failure to read a file, unless the file does not exist.
+    fn readable(&self, file: &FileId, read: Result<Arc<Source>, Problem>) -> Option<Arc<Source>> {
+        match read {
+            Ok(source) => return Some(source),
             Err(problem) if problem.status() == StatusCode::NOT_FOUND => {}
             Err(problem) => self.gap("requestFailed", problem.detail(), Some(&file.path)),
         }
@@ -285,20 +388,8 @@ pub async fn read(
     revision: &str,
 ) -> Result<(Arc<Source>, (String, String)), Problem> {
     let file = api.file(&repository.to_string(), path.as_bytes(), revision).await?;
-    if file.content.len() > MAX_FILE_BYTES {
-        let most = MAX_FILE_BYTES >> 20;
-        let detail = format!("names are not looked up in files of more than {most} MiB: {path}");
-        return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "file-too-large", detail));
-    }
-    let key = (repository, Arc::clone(path), file.object.clone());
-    let at = (file.revision, file.commit);
-    if let Some(source) = state.navigation.sources.get(&key) {
-        return Ok((source, at));
-    }
-    let (path, object, text) = (Arc::clone(path), file.object, file.content);
-    let source = Arc::new(blocking::run(move || Source::parse(&path, object, text)).await?);
-    state.navigation.sources.put(key, Arc::clone(&source), source.size());
-    Ok((source, at))
+    let at = (file.revision.clone(), file.commit.clone());
+    Ok((Fetched::of(state, repository, path, file)?.parse(state).await?, at))
 }
 
 /// Returns a term that matches a name as a whole word.
@@ -317,43 +408,4 @@ pub fn symbol(name: &str) -> String {
 /// Returns a term that matches the files in and below the folder of a path, unless that is the root.
 pub fn folder_of(path: &str) -> Option<String> {
     path.rsplit_once('/').map(|(folder, _)| format!("path:/^{}\\//", escaped(folder)))
-}
-
-impl Files for Workspace {
-    fn find(&self, search: &Search<'_>) -> Vec<FileId> {
-        let near = search.near;
-        let has_symbols =
-            search.everywhere || self.root(near.root).repository.symbols == Readiness::Ready;
-        let mut terms = Vec::new();
-        terms.extend(search.defines.map(if has_symbols { symbol } else { word }));
-        terms.extend(search.mentions.map(word));
-        if terms.is_empty() {
-            terms.push("type:path".to_owned());
-        }
-        let paths = Some(search.path_regex()).filter(|paths| !paths.is_empty());
-        terms.extend(paths.map(|paths| format!("path:{}", in_slashes(&paths))));
-        let terms = terms.join(" ");
-        let find = |scope: &str| self.search(&format!("{scope} {terms}"), NEAREST_AMONG);
-        let scope =
-            if search.everywhere { self.outside(near.root) } else { self.within(near.root) };
-        let Found { mut files, has_more } = find(&scope);
-        if search.everywhere && near.root != HOME {
-            files.extend(find(&self.within(HOME)).files);
-        }
-        if let Some(folder) = folder_of(&near.path).filter(|_| has_more && !search.everywhere) {
-            files.extend(find(&format!("{scope} {folder}")).files);
-        }
-        files.sort_by_cached_key(|file| (distance(&near.path, &file.path), file.clone()));
-        files.dedup();
-        files.truncate(search.limit);
-        files
-    }
-
-    fn parsed(&self, file: &FileId) -> Option<Arc<ParsedFile>> {
-        self.source(file)?.parsed.clone()
-    }
-
-    fn repository(&self, root: u32) -> String {
-        self.root(root).repository.name.clone()
-    }
 }

@@ -4,6 +4,7 @@
 
 mod definitions;
 mod expressions;
+mod steps;
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -33,14 +34,19 @@ pub(crate) trait MaybeNode<'t>: Into<Option<Node<'t>>> + Copy {
         self.into()?.child_by_field_name(name)
     }
 
+    /// Returns the node, if the limit on work allows looking through its children.
+    fn searched(self) -> Option<Node<'t>> {
+        self.into().filter(|node| steps::take(node.child_count() as usize))
+    }
+
     fn fields(self, name: &'static str) -> impl Iterator<Item = Node<'t>> {
-        let nodes = self.into().into_iter().flat_map(move |node| children_in_field(node, name));
+        let nodes = self.searched().into_iter().flat_map(move |node| children_in_field(node, name));
         nodes.filter(Node::is_named)
     }
 
     /// Returns the named children, without comments.
     fn parts(self) -> impl Iterator<Item = Node<'t>> {
-        let nodes = self.into().into_iter().flat_map(children);
+        let nodes = self.searched().into_iter().flat_map(children);
         nodes.filter(|node| node.is_named() && (!node.is_extra() || node.is_error()))
     }
 
@@ -53,7 +59,7 @@ pub(crate) trait MaybeNode<'t>: Into<Option<Node<'t>>> + Copy {
     }
 
     fn has_token(self, kind: &str) -> bool {
-        self.into().is_some_and(|node| children(node).any(|child| child.kind() == kind))
+        self.searched().is_some_and(|node| children(node).any(|child| child.kind() == kind))
     }
 
     fn is(self, kind: &str) -> bool {
@@ -127,6 +133,12 @@ impl<'a> Builder<'a> {
         bytes.and_then(|bytes| std::str::from_utf8(bytes).ok()).unwrap_or_default()
     }
 
+    /// Whether this character precedes a node, apart from white space.
+    pub(crate) fn follows(&self, node: Node<'_>, character: u8) -> bool {
+        let before = self.text.get(..node.start_byte()).unwrap_or_default();
+        before.trim_ascii_end().last() == Some(&character)
+    }
+
     pub(crate) fn unquoted<'t>(&self, node: impl MaybeNode<'t>) -> &'a str {
         self.text(node).trim_matches(['"', '\'', '`', '<', '>'])
     }
@@ -142,13 +154,18 @@ impl<'a> Builder<'a> {
 
     /// Runs `read` one level deeper, unless that is too deep. Every recursion of a reader goes through this.
     pub(crate) fn nested<T: Default>(&mut self, read: impl FnOnce(&mut Self) -> T) -> T {
-        if self.depth >= MAX_DEPTH {
+        if self.depth >= MAX_DEPTH || !steps::take(1) {
             return T::default();
         }
         self.depth += 1;
         let result = read(self);
         self.depth -= 1;
         result
+    }
+
+    /// Reads a whole tree. Returns false if that takes too much work.
+    pub(crate) fn read_tree(&mut self, root: Node<'_>) -> bool {
+        steps::limited(self.text.len(), || _ = self.read(root))
     }
 
     pub(crate) fn read<'t>(&mut self, node: impl MaybeNode<'t>) -> ExprId {

@@ -25,6 +25,9 @@ pub(super) static RULES: Rules = Rules {
     extensions_reach: Reach::Repository,
     has_namespaces: true,
     has_overloads: true,
+    has_all_symbols: true,
+    // Files are large, and hundreds of them define the same fields.
+    guessed_files: 4,
     prepare: blank_annotations,
     // A macro can open a namespace, and a header can have `using namespace`.
     global: |resolver, from, query| resolver.in_any_namespace(from, query),
@@ -221,6 +224,10 @@ fn initializers(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
 }
 
 fn template_parameters(b: &mut Builder<'_>, node: Node<'_>) {
+    // Finding a sibling starts at the root of the tree.
+    if !b.follows(node, b'>') {
+        return;
+    }
     let template = node.prev_named_sibling().filter(|it| it.is("template_parameter_list"));
     for parameter in template.parts() {
         b.read(parameter.field("type").or_else(|| parameter.field("default_type")));

@@ -20,7 +20,7 @@ use tree_sitter::Node;
 use super::builder::Builder;
 use super::files::FileId;
 use super::model::{ExprId, ParsedFile};
-use super::resolver::{FileNo, Meaning, Query, Resolver, Value};
+use super::resolver::{FileNo, MAX_CANDIDATES, Meaning, Query, Resolver, Value};
 use crate::languages::Language;
 
 const ALL: &[&Rules] = &[
@@ -61,6 +61,10 @@ pub(crate) struct Rules {
     pub(crate) has_overloads: bool,
     /// Whether external code hardly ever returns the types that it is given.
     pub(crate) is_external_closed: bool,
+    /// Whether all definitions are symbols, so that files that only mention a name need not be read.
+    pub(crate) has_all_symbols: bool,
+    /// Files that are read to guess a definition by its name.
+    pub(crate) guessed_files: usize,
     /// Whether the first file sees the private names of the second.
     pub(crate) shares_private: fn(&FileId, &FileId) -> bool,
     /// Finds the file of an imported module. Without one, the module is a package.
@@ -101,6 +105,8 @@ const DEFAULT: Rules = Rules {
     has_closed_modules: false,
     has_overloads: false,
     is_external_closed: false,
+    has_all_symbols: false,
+    guessed_files: MAX_CANDIDATES,
     shares_private: |a, b| a == b,
     import: |_, _, _| None,
     package_member: |resolver, from, name, query| {

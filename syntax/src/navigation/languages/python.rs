@@ -116,7 +116,12 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         }
         "assignment" | "named_expression" => {
             let declared = annotation(b, node.field("type"));
-            let value = b.read(node.field("right").or_else(|| node.field("value")));
+            let right = node.field("right").or_else(|| node.field("value"));
+            let generic = b.text(right.filter(|it| it.is("subscript")).field("value"));
+            let value = match generic.rsplit('.').next() {
+                Some("Optional" | "Union") => annotation(b, right),
+                _ => b.read(right),
+            };
             let is_alias = b.text(node.field("type")).ends_with("TypeAlias");
             let value = if is_alias { value } else { b.or(declared, value) };
             assign(b, node.field("left").or_else(|| node.field("name")), value);

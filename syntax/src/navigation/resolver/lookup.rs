@@ -5,7 +5,7 @@ use std::rc::Rc;
 use super::infer::generic_object;
 use super::value::Arguments;
 use super::{FileNo, Place, Resolver, Value, Wanted};
-use crate::navigation::files::{Paths, folder};
+use crate::navigation::files::{Kinds, Paths, folder};
 use crate::navigation::languages::{Members, Reach};
 use crate::navigation::model::{
     BindingId, CALL, Expr, ExprId, INDEX, INNER, ITEM, KEY, Key, ParsedFile, ROOT, Role, ScopeId,
@@ -33,6 +33,11 @@ impl<'a> Query<'a> {
 
     pub(super) fn of(parsed: &'a ParsedFile, key: Key) -> Self {
         Self { name: parsed.name(key.name), space: key.space, arguments: key.arguments }
+    }
+
+    /// Returns the kinds of symbols that the name can mean outside of all types.
+    pub(super) fn top_level_kinds(self) -> Kinds {
+        if self.space == Space::TAG { Kinds::Tags } else { Kinds::NotFields }
     }
 
     /// Whether the name is in no index, so that a search for it is useless.
@@ -530,7 +535,8 @@ impl Resolver<'_> {
         let parsed = self.parsed(from);
         let included = Paths::Suffix(parsed.includes.clone());
         let mentions = namespace.rsplit('.').next().filter(|last| !last.is_empty());
-        let anywhere = Wanted { mentions, ..Wanted::defining(query.name, &Paths::Any) };
+        let kinds = if namespace.is_empty() { query.top_level_kinds() } else { Kinds::Any };
+        let anywhere = Wanted { mentions, kinds, ..Wanted::defining(query.name, &Paths::Any) };
         let searches = [
             (!parsed.includes.is_empty()).then_some(Wanted { paths: &included, ..anywhere }),
             Some(anywhere),
@@ -540,13 +546,13 @@ impl Resolver<'_> {
         for wanted in searches.into_iter().flatten() {
             meaning = self.or_else(meaning, query, |it| {
                 let (ids, mut files) = (it.find(from, wanted), Vec::new());
-                // Reading is the cost of a question, and the nearest files usually have the definition.
-                for (index, chunk) in ids.chunks(FILES_AT_ONCE).enumerate() {
-                    files.extend(chunk.iter().filter_map(|id| it.load(id)));
+                // Among many global definitions the nearest is only likely, and further ones do not change that.
+                let is_ambiguous = namespace.is_empty() && ids.len() > FILES_AT_ONCE;
+                for chunk in ids.chunks(if is_ambiguous { 1 } else { FILES_AT_ONCE }) {
+                    files.extend(it.load_all(chunk));
                     let exact = it.shared_in(from, &files, (namespace, false), query);
                     if it.is_final(&exact, query) {
-                        let has_rivals =
-                            namespace.is_empty() && (index + 1) * FILES_AT_ONCE < ids.len();
+                        let has_rivals = is_ambiguous && chunk.last() != ids.last();
                         return if has_rivals { exact.doubted() } else { exact };
                     }
                 }

@@ -2,6 +2,7 @@
 
 mod infer;
 mod lookup;
+mod plain_c;
 mod value;
 mod workspace;
 
@@ -16,8 +17,8 @@ use crate::SymbolKind;
 use crate::languages::is_test;
 pub(super) use lookup::{Meaning, Query};
 pub(super) use value::{FileNo, Place, Value};
-pub(super) use workspace::Wanted;
 use workspace::{Loaded, SearchKey};
+pub(super) use workspace::{MAX_CANDIDATES, Wanted};
 
 const MAX_DEFINITIONS: usize = 20;
 /// Steps for one occurrence of a name.
@@ -221,8 +222,11 @@ impl<'a> Resolver<'a> {
         let mut references: Vec<Reference> = Vec::new();
         for occurrence in parsed.occurrences.iter().filter(|it| Some(it.name) == name) {
             let usage = Usage::of(file, &parsed, &target.name, occurrence.expr);
-            let meaning = self.resolve(file, occurrence.expr);
-            let mut confidence = self.compare(target, &meant, &usage, &meaning);
+            let mut confidence = Confidence::SameName;
+            if !self.rules_out(file, occurrence.expr, &meant) {
+                let meaning = self.resolve(file, occurrence.expr);
+                confidence = self.compare(target, &meant, &usage, &meaning);
+            }
             // The key in a literal of an unknown type can be a member, whatever else it is.
             if let Expr::Or(first, _) = parsed.expr(occurrence.expr)
                 && let Expr::Member { of, .. } = parsed.expr(*first)
@@ -369,9 +373,11 @@ impl<'a> Resolver<'a> {
         let defining = Wanted::defining(name, &Paths::Any);
         // Not every definition is a symbol: fields that are only assigned are not.
         let mentioning = Wanted { defines: None, mentions: Some(name), ..defining };
-        let mut places = Vec::new();
-        for wanted in [defining, mentioning, Wanted { everywhere: true, ..defining }] {
-            let mut files = self.search(usage.file, wanted);
+        let (rules, mut places) = (self.rules(usage.file), Vec::new());
+        let mentioning = (!rules.has_all_symbols).then_some(mentioning);
+        let searches = [Some(defining), mentioning, Some(Wanted { everywhere: true, ..defining })];
+        for wanted in searches.into_iter().flatten() {
+            let mut files = self.nearest(usage.file, wanted, rules.guessed_files);
             files.retain(|&file| file != usage.file);
             files.insert(0, usage.file);
             for file in files {

@@ -4,12 +4,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::{FileNo, MAX_LATE_STEPS, Meaning, Place, Query, Resolver};
-use crate::navigation::files::{FileId, Paths, Search, folder, is_for_other_platform};
+use crate::navigation::files::{FileId, Kinds, Paths, Search, folder, is_for_other_platform};
 use crate::navigation::languages::Rules;
 use crate::navigation::model::{Binding, ParsedFile, ROOT, Role, Scope, ScopeKind};
 
 /// Files that are read for one search.
-const MAX_CANDIDATES: usize = 12;
+pub(crate) const MAX_CANDIDATES: usize = 12;
 /// Limit on the results of a search by path, of which few are read.
 const MAX_PATHS: usize = 64;
 /// Bindings of one name in one file that are considered, and the results of that.
@@ -28,13 +28,14 @@ pub(super) struct Loaded {
 pub(crate) struct Wanted<'a> {
     pub(crate) everywhere: bool,
     pub(crate) defines: Option<&'a str>,
+    pub(crate) kinds: Kinds,
     pub(crate) mentions: Option<&'a str>,
     pub(crate) paths: &'a Paths,
 }
 
 impl<'a> Wanted<'a> {
     pub(crate) fn at(paths: &'a Paths) -> Self {
-        Self { everywhere: false, defines: None, mentions: None, paths }
+        Self { everywhere: false, defines: None, kinds: Kinds::Any, mentions: None, paths }
     }
 
     pub(crate) fn defining(name: &'a str, paths: &'a Paths) -> Self {
@@ -49,6 +50,7 @@ pub(super) struct SearchKey {
     near: String,
     everywhere: bool,
     words: [Option<String>; 2],
+    kinds: Kinds,
     paths: Paths,
     extensions: &'static [&'static str],
 }
@@ -132,7 +134,7 @@ impl Resolver<'_> {
 
     /// Searches without reading the results. Unless paths are listed, only files of the same language match.
     pub(crate) fn find(&mut self, from: FileNo, wanted: Wanted<'_>) -> Rc<[FileId]> {
-        let Wanted { everywhere, defines, mentions, paths } = wanted;
+        let Wanted { everywhere, defines, kinds, mentions, paths } = wanted;
         if self.is_prelude(from) || [defines, mentions].contains(&Some("")) {
             return Rc::default();
         }
@@ -148,6 +150,7 @@ impl Resolver<'_> {
             near: if is_fixed { "" } else { folder(&near.path) }.to_owned(),
             everywhere,
             words: [defines, mentions].map(|word| word.map(str::to_owned)),
+            kinds,
             paths: paths.clone(),
             extensions,
         };
@@ -160,7 +163,7 @@ impl Resolver<'_> {
         }
         self.limits.searches -= 1;
         let search =
-            Search { near: &near, everywhere, defines, mentions, paths, extensions, limit };
+            Search { near: &near, everywhere, defines, kinds, mentions, paths, extensions, limit };
         let mut found = self.files.find(&search);
         found.truncate(limit);
         found.sort_by_key(|id| is_for_other_platform(&id.path) && *id != near);
@@ -169,8 +172,22 @@ impl Resolver<'_> {
         found
     }
 
+    pub(super) fn load_all(&mut self, ids: &[FileId]) -> Vec<FileNo> {
+        if !self.is_late() {
+            let new = ids.iter().filter(|id| !self.numbers.contains_key(*id));
+            self.files.prefetch(&new.take(self.limits.files).cloned().collect::<Vec<_>>());
+        }
+        ids.iter().filter_map(|id| self.load(id)).collect()
+    }
+
     pub(crate) fn search(&mut self, from: FileNo, wanted: Wanted<'_>) -> Vec<FileNo> {
-        self.find(from, wanted).iter().take(MAX_CANDIDATES).filter_map(|id| self.load(id)).collect()
+        self.nearest(from, wanted, MAX_CANDIDATES)
+    }
+
+    /// Loads the first results of a search.
+    pub(super) fn nearest(&mut self, from: FileNo, wanted: Wanted<'_>, most: usize) -> Vec<FileNo> {
+        let found = self.find(from, wanted);
+        self.load_all(&found[..found.len().min(most)])
     }
 
     /// Loads the first of these paths that exists in a file's repository.
@@ -221,11 +238,11 @@ impl Resolver<'_> {
     ) -> Meaning {
         let mut places = Vec::new();
         for chunk in self.find(from, wanted).chunks(MAX_CANDIDATES) {
-            for id in chunk {
-                let Some(file) = self.load(id).filter(|&file| is_allowed(self, file)) else {
-                    continue;
-                };
-                places.extend(self.definitions_in(file, query.name, |_, it, _| it.scope == ROOT));
+            for file in self.load_all(chunk) {
+                if is_allowed(self, file) {
+                    places
+                        .extend(self.definitions_in(file, query.name, |_, it, _| it.scope == ROOT));
+                }
             }
             if !places.is_empty() {
                 break;
@@ -236,7 +253,8 @@ impl Resolver<'_> {
 
     /// Guesses that a name means a definition in any namespace, as other files can make that visible.
     pub(crate) fn in_any_namespace(&mut self, from: FileNo, query: Query<'_>) -> Meaning {
-        let files = self.search(from, Wanted::defining(query.name, &Paths::Any));
+        let defining = Wanted::defining(query.name, &Paths::Any);
+        let files = self.search(from, Wanted { kinds: query.top_level_kinds(), ..defining });
         let places = files.iter().flat_map(|&file| {
             self.definitions_in(file, query.name, |_, it, scope| {
                 scope.kind == ScopeKind::Module && it.space.meets(query.space) && !it.is_private

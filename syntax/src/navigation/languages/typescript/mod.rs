@@ -67,6 +67,9 @@ fn read(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
         "subscript_expression" => {
             let of = b.read_field(node, "object");
             b.read_field(node, "index");
+            if let Some(member) = computed_member(b, node) {
+                return member;
+            }
             let element = b.operator(of, INDEX);
             let item =
                 b.text(node.field("index")).parse().map_or(UNKNOWN, |index| b.item(of, index));
@@ -152,6 +155,13 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
 fn this_of_class(b: &mut Builder<'_>) -> ExprId {
     let class = b.file.enclosing(b.scope).find(|&it| b.file.scope(it).name.is_some());
     class.map_or(UNKNOWN, |class| b.add(Expr::Object(class)))
+}
+
+/// Returns the type of `this[KEY]`, if the class declares the member `[KEY]`.
+fn computed_member(b: &Builder<'_>, node: Node<'_>) -> Option<ExprId> {
+    let class = b.enclosing_type().filter(|_| node.field("object").is("this"))?;
+    let member = b.declared_in(class, &format!("[{}]", b.text(node.field("index"))))?;
+    Some(b.file.binding(member).value)
 }
 
 fn call(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {

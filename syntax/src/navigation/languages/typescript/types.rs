@@ -174,7 +174,13 @@ fn members(b: &mut Builder<'_>, body: Option<Node<'_>>) {
 fn define(b: &mut Builder<'_>, name: Option<Node<'_>>, kind: SymbolKind, value: ExprId) {
     match name.filter(|it| it.kind().ends_with("identifier")) {
         Some(name) => _ = b.define(name, Some(kind), VALUE, value),
-        None => _ = b.read(name),
+        None => {
+            b.read(name);
+            // `this[KEY]` finds the member `[KEY]` by its text.
+            if name.is("computed_property_name") {
+                b.bind(b.text(name), None, value);
+            }
+        }
     }
 }
 

@@ -1,0 +1,52 @@
+//! Rules out uses in a C file by its own declarations. Resolving each `x->name` would search for the struct of `x` and
+//! read its header. C++ has inheritance and implicit receivers, so this does not apply to it.
+
+use super::{FileNo, Place, Resolver};
+use crate::SymbolKind;
+use crate::navigation::files::extension;
+use crate::navigation::model::{Expr, ExprId, ParsedFile, ScopeKind, Space};
+
+impl Resolver<'_> {
+    /// Whether an expression can mean none of these definitions.
+    pub(super) fn rules_out(&self, file: FileNo, expr: ExprId, meant: &[Place]) -> bool {
+        let user = &self.loaded[file];
+        if extension(&user.id.path) != "c" || meant.is_empty() {
+            return false;
+        }
+        meant.iter().all(|&place| {
+            let Some(binding) = self.binding(place) else { return false };
+            let owner = &self.loaded[place.file].parsed;
+            let scope = owner.scope(binding.scope);
+            match user.parsed.expr(expr) {
+                Expr::Name { key, .. } => {
+                    binding.kind == Some(SymbolKind::Field) || !key.space.meets(binding.space)
+                }
+                Expr::Member { .. } if !scope.has_members() => true,
+                Expr::Member { of, .. } => {
+                    // The members of an anonymous struct can belong to any other.
+                    let own = scope.name.map(|it| owner.name(it)).filter(|it| !it.is_empty());
+                    own.zip(declared_tag(&user.parsed, *of)).is_some_and(|(own, tag)| own != tag)
+                }
+                _ => false,
+            }
+        })
+    }
+}
+
+/// Returns `tag` for `struct tag`, and for a local variable or parameter of that type.
+fn declared_tag(parsed: &ParsedFile, expr: ExprId) -> Option<&str> {
+    let tag = |expr| match parsed.expr(expr) {
+        Expr::Name { key, .. } if key.space == Space::TAG => Some(parsed.name(key.name)),
+        _ => None,
+    };
+    let Expr::Name { key, scope, at } = parsed.expr(expr) else { return None };
+    tag(expr).or_else(|| {
+        let blocks =
+            parsed.enclosing(*scope).take_while(|it| parsed.scope(*it).kind == ScopeKind::Block);
+        let mut latest = blocks.filter_map(|block| {
+            let all = parsed.named_in(block, parsed.name(key.name));
+            all[..all.partition_point(|&id| parsed.binding(id).visible_from <= *at)].last()
+        });
+        tag(parsed.binding(*latest.next()?).value)
+    })
+}
