@@ -127,6 +127,11 @@ impl AddressPolicy {
         Self { loopback: false, private: false, proxies: false }
     }
 
+    /// Also allows private and loopback addresses.
+    pub const fn private() -> Self {
+        Self { loopback: true, private: true, proxies: false }
+    }
+
     /// Returns whether the proxies of `HTTPS_PROXY` may be used.
     pub(crate) fn allows_proxies(self) -> bool {
         self.proxies
@@ -209,7 +214,7 @@ impl Resolve for CheckedResolver {
 }
 
 /// Returns the root cause of an error, such as a refused address or an invalid certificate.
-pub(crate) fn root_cause<'e>(error: &'e (dyn Error + 'static)) -> &'e (dyn Error + 'static) {
+pub fn root_cause<'e>(error: &'e (dyn Error + 'static)) -> &'e (dyn Error + 'static) {
     successors(Some(error), |&error| error.source()).last().unwrap_or(error)
 }
 

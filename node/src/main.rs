@@ -6,6 +6,7 @@
 mod console;
 
 mod access;
+mod alerts;
 mod api;
 mod cache;
 mod certificates;

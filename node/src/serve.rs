@@ -22,6 +22,7 @@ use self::ports::{Ports, limits_of};
 use self::server_file::ServerFile;
 pub use self::server_file::{SERVER_FILE, ServerFacts, is_other as is_other_server_file};
 use crate::access::{Access, AccessError, identities};
+use crate::alerts;
 use crate::cache::Cache;
 use crate::certificates;
 use crate::cluster::metrics::ClusterMetrics;
@@ -123,6 +124,7 @@ pub fn run<F: Future<Output = ()> + Send + 'static>(
     if !options.index.is_empty() && !loaded.config.cluster_join.0.is_empty() {
         return Err(ServeError::IndexInCluster);
     }
+    alerts::check_settings(&loaded.config).map_err(ServeError::Failed)?;
     let traces = telemetry::start(&loaded.config);
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(io_threads())
@@ -256,6 +258,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     issues.set(&state.forges);
     let approving = tokio::spawn(approvals::follow(Arc::clone(&state)));
     let following_forges = tokio::spawn(Arc::clone(&state.forges).run());
+    let delivering = tokio::spawn(Arc::clone(&state.alerts).run());
     // The API must answer before the server file exists, as clients read the address there.
     let router = ports.serve(&state);
     let server_file = match ServerFile::write(&data, &ports.facts(cluster.as_deref())) {
@@ -283,6 +286,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     keeping.abort();
     approving.abort();
     following_forges.abort();
+    delivering.abort();
     drop(server_file);
     Ok(())
 }

@@ -150,6 +150,21 @@ const OTHERS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "they need pushes; the tests of alerts hide a repository",
+        &[
+            "GET /api/v1/alerts",
+            "POST /api/v1/alerts",
+            "GET /api/v1/alerts/{id}",
+            "DELETE /api/v1/alerts/{id}",
+            "POST /api/v1/alerts/{id}/pause",
+            "POST /api/v1/alerts/{id}/resume",
+            "POST /api/v1/alerts/{id}/test",
+            "GET /api/v1/alerts/{id}/events",
+            "GET /api/v1/alerts/{id}/deliveries",
+            "GET /feeds/{id}",
+        ],
+    ),
+    (
         "of the server and the caller alone",
         &[
             "GET /livez",

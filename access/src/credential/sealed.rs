@@ -95,6 +95,12 @@ impl SealingKeys {
         Ok([MAGIC.as_slice(), &key.id, nonce.as_ref(), &text].concat())
     }
 
+    /// Returns whether the first key encrypted the bytes.
+    pub(super) fn is_of_first_key(&self, bytes: &[u8]) -> bool {
+        let id = bytes.get(MAGIC.len()..MAGIC.len() + KEY_ID);
+        self.0.first().is_some_and(|key| id == Some(key.id.as_slice()))
+    }
+
     pub(super) fn open(
         &self,
         number: u64,

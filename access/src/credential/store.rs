@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use tokio::sync::Mutex;
@@ -18,6 +20,7 @@ use super::kind::{
     Credential, Kind, Login, LoginSecret, NewCredential, Replacement, SecretLocation,
 };
 use super::prefix::{Prefix, Protocol, Remote};
+use super::sealed::SealingKeys;
 use crate::token::Secret;
 
 /// Maximum number of credentials, for all tenants together.
@@ -159,8 +162,34 @@ impl IdentityStore {
 
     /// Returns secrets for another purpose than credentials, the newest first. They are the same on every node.
     pub async fn derived(&self, purpose: &str) -> Result<Vec<Secret>, CredentialError> {
-        let is_first = self.read(&mut *self.known.lock().await).await?.number == 0;
-        self.keys.read_or_create(is_first)?.derived(purpose)
+        self.keys_or_first().await?.derived(purpose)
+    }
+
+    /// Encrypts a secret that is stored elsewhere. It can only be decrypted for the same `owner`.
+    pub async fn seal(&self, owner: Uuid, secret: &Secret) -> Result<String, CredentialError> {
+        let text = Zeroizing::new(secret.expose().as_bytes().to_vec());
+        Ok(STANDARD.encode(self.keys_or_first().await?.seal(number_of(owner), text)?))
+    }
+
+    pub fn unseal(&self, owner: Uuid, sealed: &str) -> Result<Secret, CredentialError> {
+        let text = self.keys.read()?.open(number_of(owner), &decoded(sealed)?)?;
+        Ok(Secret::new(String::from_utf8_lossy(&text)))
+    }
+
+    /// Encrypts a secret from [`Self::seal`] with the newest key. Returns `None` if it already has that key.
+    pub fn resealed(&self, owner: Uuid, sealed: &str) -> Result<Option<String>, CredentialError> {
+        let (keys, bytes, number) = (self.keys.read()?, decoded(sealed)?, number_of(owner));
+        if keys.is_of_first_key(&bytes) {
+            return Ok(None);
+        }
+        Ok(Some(STANDARD.encode(keys.seal(number, keys.open(number, &bytes)?)?)))
+    }
+
+    /// Returns the keys, and creates the first one if there is no document yet.
+    async fn keys_or_first(&self) -> Result<SealingKeys, CredentialError> {
+        let mut known = self.known.lock().await;
+        let is_first = self.read(&mut known).await?.number == 0;
+        self.keys.read_or_create(is_first)
     }
 
     /// Returns the login from the tenant's credential with the most specific prefix for a remote.
@@ -303,6 +332,16 @@ impl IdentityStore {
         }
         Err(CredentialError::Busy)
     }
+}
+
+/// Returns the number that ties a sealed secret to its owner. Its highest bit is set, so no document has it.
+fn number_of(owner: Uuid) -> u64 {
+    let (high, low) = owner.as_u64_pair();
+    (high ^ low) | (1 << 63)
+}
+
+fn decoded(sealed: &str) -> Result<Vec<u8>, CredentialError> {
+    STANDARD.decode(sealed).map_err(|_| CredentialError::Document("a secret is damaged".to_owned()))
 }
 
 /// Returns the reason for which a matching credential must not be sent to a remote.

@@ -2,6 +2,7 @@
 //! reads them.
 
 pub mod access;
+pub mod alerts;
 pub mod change_lines;
 pub mod changes;
 pub mod cluster;

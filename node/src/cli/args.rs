@@ -6,6 +6,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 
 use super::access_args::{AuditArgs, LoginArgs, PolicyArgs, TokenArgs};
+use super::alert_args::AlertArgs;
 use super::cluster_args::{BackupArgs, ClusterArgs, NodeArgs, ShardArgs};
 pub use super::cluster_args::{StorageArgs, StorageCommand};
 use super::connect_args::ConnectArgs;
@@ -114,6 +115,8 @@ pub enum Command {
     Implementations(PositionArgs),
     /// Upload, list and delete SCIP indexes, which make definitions and references exact.
     Scip(ScipArgs),
+    /// Get a message when something new matches a query.
+    Alert(AlertArgs),
     /// Manage what is indexed.
     Repo(RepoArgs),
     /// Request repositories and decide on requests.

@@ -156,14 +156,14 @@ fn text_of(path: Option<&Path>) -> Result<Option<String>, CommandError> {
     Ok(text.map(|text| text.expose().to_owned()))
 }
 
-fn secret_of(path: &Path) -> Result<Secret, CommandError> {
+pub(super) fn secret_of(path: &Path) -> Result<Secret, CommandError> {
     let name = path.display().to_string();
     let file = fs::File::open(path)
         .map_err(|error| CommandError::Other(format!("cannot read {name}: {error}")))?;
     read(file, &name)
 }
 
-fn read(from: impl Read, name: &str) -> Result<Secret, CommandError> {
+pub(super) fn read(from: impl Read, name: &str) -> Result<Secret, CommandError> {
     let mut text = String::new();
     let failed = |reason: String| CommandError::Other(format!("cannot read {name}: {reason}"));
     let read = from.take(MAX_BYTES + 1).read_to_string(&mut text);

@@ -2,6 +2,8 @@
 
 mod access;
 mod access_args;
+mod alert_args;
+mod alerts;
 pub mod args;
 mod backup;
 pub mod client;
@@ -153,6 +155,7 @@ fn run(cli: Cli) -> Result<Exit, CommandError> {
         Command::References(args) => block_on(navigation::run(Lookup::References, &args)),
         Command::Implementations(args) => block_on(navigation::run(Lookup::Implementations, &args)),
         Command::Scip(args) => block_on(scip::run(&args)),
+        Command::Alert(args) => block_on(alerts::run(&args)),
         Command::Repo(args) => block_on(repos::run(&args)),
         Command::Request(args) => block_on(requests::run(&args)),
         Command::Cluster(args) => match args.command {

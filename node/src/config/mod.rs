@@ -1,5 +1,6 @@
 //! The node's configuration: defaults, then a TOML file, then the environment, then flags.
 
+mod alerts;
 mod connections;
 mod file;
 mod manager;
@@ -15,6 +16,7 @@ use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
+pub use alerts::SmtpSecurity;
 pub use connections::ConfiguredConnection;
 pub use reference::reference;
 pub use settings::{Config, KEYS, Key, folder};

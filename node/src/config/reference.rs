@@ -36,6 +36,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ("HTTP", &["http", "operations"]),
     ("Access", &["access", "openid"]),
     ("Forges", &["forges"]),
+    ("Alerts", &["alerts", "smtp"]),
     ("Git credentials", &["credentials", "vault"]),
     ("Logs and traces", &["log", "traces"]),
     ("Cluster", &["cluster", "rebalance"]),

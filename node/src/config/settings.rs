@@ -12,6 +12,7 @@ use aeterna_repo::ManagerConfig;
 use aeterna_repo::cold_storage::ColdLimits;
 use percent_encoding::percent_decode_str;
 
+use super::alerts::{HostList, SmtpSecurity};
 use super::connections::Connections;
 use super::values::{
     Bounds, ColdProvider, DatabaseUrls, JoinList, ListenAddress, LogFilter, LogFormat,
@@ -238,6 +239,38 @@ settings! {
     openid_group_roles: OptionalText = OptionalText::default(), "openid.group_roles", "AETERNA_OPENID_GROUP_ROLES", None;
     /// Allow a provider at a private address.
     openid_allow_private_addresses: bool = false, "openid.allow_private_addresses", "AETERNA_OPENID_ALLOW_PRIVATE_ADDRESSES", None;
+
+    /// Maximum number of search alerts of one person; 0 forbids new ones.
+    alerts_max_per_person: u64 = 100, "alerts.max_per_person", "AETERNA_ALERTS_MAX_PER_PERSON", Some((0, 10_000));
+    /// Maximum number of search alerts in one tenant.
+    alerts_max_per_tenant: u64 = 10_000, "alerts.max_per_tenant", "AETERNA_ALERTS_MAX_PER_TENANT", Some((0, 100_000));
+    /// Number of days after which the events and deliveries of alerts are removed.
+    alerts_keep_days: u64 = 30, "alerts.keep_days", "AETERNA_ALERTS_KEEP_DAYS", Some((2, 3650));
+    /// Public hosts that alerts may post to, separated by commas, such as `hooks.slack.com,*.example.com`. An empty
+    /// text allows none.
+    alerts_hosts: HostList = HostList::any(), "alerts.hosts", "AETERNA_ALERTS_HOSTS", None;
+    /// Further hosts that alerts may post to, even at a private or loopback address and over `http://`.
+    alerts_private_hosts: HostList = HostList::default(), "alerts.private_hosts", "AETERNA_ALERTS_PRIVATE_HOSTS", None;
+    /// Domains that alerts may send e-mail to, separated by commas. Required with `smtp.host`.
+    alerts_mail_domains: HostList = HostList::default(), "alerts.mail_domains", "AETERNA_ALERTS_MAIL_DOMAINS", None;
+    /// Maximum number of e-mails that a node sends in an hour for the alerts of one person; further ones wait.
+    alerts_mails_per_hour: u64 = 200, "alerts.mails_per_hour", "AETERNA_ALERTS_MAILS_PER_HOUR", Some((1, 1_000_000));
+    /// Mail server for alerts. Default: alerts send no e-mail.
+    smtp_host: OptionalText = OptionalText::default(), "smtp.host", "AETERNA_SMTP_HOST", None;
+    /// Port of the mail server; 0 picks 587 for `starttls`, 465 for `tls` and 25 for `none`.
+    smtp_port: u64 = 0, "smtp.port", "AETERNA_SMTP_PORT", Some((0, 65_535));
+    /// Encryption of the connection to the mail server: `starttls`, `tls` or `none`.
+    smtp_security: SmtpSecurity = SmtpSecurity::StartTls, "smtp.security", "AETERNA_SMTP_SECURITY", None;
+    /// PEM file of further certificate authorities for the mail server.
+    smtp_ca_certificate: OptionalText = OptionalText::default(), "smtp.ca_certificate", "AETERNA_SMTP_CA_CERTIFICATE", None;
+    /// Sender of e-mails, such as `Aeterna <search@example.com>`. Required with `smtp.host`.
+    smtp_from: OptionalText = OptionalText::default(), "smtp.from", "AETERNA_SMTP_FROM", None;
+    /// User name at the mail server. Default: no sign-in.
+    smtp_user: OptionalText = OptionalText::default(), "smtp.user", "AETERNA_SMTP_USER", None;
+    /// Password of `smtp.user`.
+    smtp_password: OptionalSecret = OptionalSecret::default(), "smtp.password", "AETERNA_SMTP_PASSWORD", None;
+    /// File with the password, instead of `smtp.password`. A replaced password is used at once.
+    smtp_password_file: OptionalText = OptionalText::default(), "smtp.password_file", "AETERNA_SMTP_PASSWORD_FILE", None;
 
     /// File with the key that encrypts the credentials of git remotes, at least 32 bytes per line. The first line
     /// encrypts, every line decrypts, so that keys can be rotated. Default: `cluster.key_file` in a cluster, else

@@ -94,6 +94,18 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/definitions", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/references", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/implementations", Requirement::For(Action::ReadRepository)),
+    // The handlers allow access to the alerts of others only with another permission.
+    ("GET", "/api/v1/alerts", Requirement::Callers),
+    ("POST", "/api/v1/alerts", Requirement::Callers),
+    ("GET", "/api/v1/alerts/{id}", Requirement::Callers),
+    ("DELETE", "/api/v1/alerts/{id}", Requirement::Callers),
+    ("POST", "/api/v1/alerts/{id}/pause", Requirement::Callers),
+    ("POST", "/api/v1/alerts/{id}/resume", Requirement::Callers),
+    ("POST", "/api/v1/alerts/{id}/test", Requirement::Callers),
+    ("GET", "/api/v1/alerts/{id}/events", Requirement::Callers),
+    ("GET", "/api/v1/alerts/{id}/deliveries", Requirement::Callers),
+    // The handler checks the token in the URL.
+    ("GET", "/feeds/{id}", Requirement::Everyone),
     ("GET", "/api/v1/usage", Requirement::For(Action::ViewUsage)),
     ("GET", "/api/v1/requests", Requirement::Callers),
     ("POST", "/api/v1/requests", Requirement::For(Action::RequestRepository)),

@@ -3,6 +3,7 @@
 pub mod access;
 pub mod advice;
 mod agent;
+mod alerts;
 pub mod answer;
 pub mod approvals;
 mod archives;
@@ -74,6 +75,7 @@ use utoipa_axum::routes;
 use self::forward::{add_at_owner, to_owner};
 use self::guard::Guard;
 use crate::access::Access;
+use crate::alerts::Alerts;
 use crate::api::navigation::MAX_UPLOAD_BYTES;
 use crate::cluster::Cluster;
 use crate::config::Config;
@@ -89,6 +91,7 @@ pub struct AppState {
     pub pages: Arc<FirstPages>,
     pub cluster: Option<Arc<Cluster>>,
     pub forges: Arc<Forges>,
+    pub alerts: Arc<Alerts>,
     /// Memory budget for webhook messages.
     pub messages: hooks::MessageBudget,
     pub config: Config,
@@ -135,8 +138,16 @@ impl AppState {
         let manager = Arc::clone(pages.manager());
         let forges =
             Forges::new(Arc::clone(&manager), cluster.clone(), &config, stop.asked.clone());
+        let alerts = Alerts::new(
+            Arc::clone(&manager),
+            Arc::clone(&access),
+            Arc::clone(&metrics),
+            &config,
+            address,
+        );
         Self {
             forges: Arc::new(forges),
+            alerts: Arc::new(alerts),
             messages: hooks::MessageBudget::default(),
             access,
             pages: Arc::new(pages),
@@ -195,6 +206,7 @@ fn described(state: &Arc<AppState>) -> OpenApiRouter<Arc<AppState>> {
         .merge(owned)
         .merge(uploading)
         .merge(compressed)
+        .merge(alerts::routes())
         .routes(routes!(search::get_search, search::post_search))
         .routes(routes!(stream::stream))
         .routes(routes!(saved::list_sets))

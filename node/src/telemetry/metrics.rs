@@ -12,6 +12,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
+use super::deliveries::DeliveryMetrics;
+
 /// In seconds. Searches take from less than a millisecond to their deadline.
 const SEARCH_BUCKETS: [f64; 14] =
     [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
@@ -104,6 +106,7 @@ pub struct RepositoryGauges {
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,
+    pub deliveries: DeliveryMetrics,
     usage: Family<UsageLabels, Counter>,
     requests: Family<RequestLabels, Counter>,
     request_duration: Family<RouteLabels, Histogram>,
@@ -149,6 +152,7 @@ impl Metrics {
     pub fn new(register: impl FnOnce(&mut Registry)) -> Self {
         let mut metrics = Self {
             registry: Registry::default(),
+            deliveries: DeliveryMetrics::default(),
             usage: Family::default(),
             requests: Family::default(),
             request_duration: Family::new_with_constructor(search_histogram),
@@ -182,6 +186,7 @@ impl Metrics {
         }
         metrics.register_events();
         metrics.register_gauges();
+        metrics.deliveries.register(&mut metrics.registry);
         register(&mut metrics.registry);
         metrics
     }

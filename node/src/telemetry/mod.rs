@@ -1,5 +1,6 @@
 //! Logs, metrics and traces.
 
+mod deliveries;
 mod metrics;
 mod otel;
 pub mod request;

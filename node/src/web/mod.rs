@@ -4,6 +4,7 @@
 //! Pages get their data from the API's routes, on behalf of their [`visitor`]. So permissions,
 //! forwarding to the owner of a shard, errors and the audit log are the same as for the API.
 
+mod alerts;
 mod assets;
 mod audit;
 mod base_path;
@@ -108,6 +109,9 @@ fn pages(api: Router<Arc<AppState>>, state: Arc<AppState>) -> Router<Arc<AppStat
         .route("/r/{*path}", get(files::get).post(repositories::change))
         .route("/requests", get(requests::list).post(requests::create))
         .route("/requests/{id}", get(requests::show).post(requests::decide))
+        .route("/alerts", get(alerts::list).post(alerts::create))
+        .route("/alerts/new", get(alerts::new))
+        .route("/alerts/{id}", get(alerts::show).post(alerts::change))
         .route("/tokens", get(tokens::list).post(tokens::create))
         .route("/tokens/{id}", post(tokens::revoke))
         .route("/credentials", get(credentials::list).post(credentials::add))

@@ -1,0 +1,99 @@
+//! Sends the events of search alerts to their channels.
+//!
+//! The catalog holds the queue. Every node takes due deliveries from it (`queue`), checks the
+//! owner's permissions again, and sends an e-mail (`mail`) or posts JSON (`webhook`, `chat`). A
+//! delivery is marked only after its receiver has accepted it, so it arrives at least once.
+
+pub mod channels;
+mod chat;
+mod mail;
+mod maintenance;
+mod queue;
+pub mod rate;
+pub mod summary;
+mod webhook;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aeterna_repo::RepoManager;
+use aeterna_repo::catalog::alerts::Alert;
+use tokio::sync::Notify;
+use uuid::Uuid;
+
+pub use self::mail::check_settings;
+use self::rate::HourlyLimit;
+use crate::access::Access;
+use crate::api::alerts::AlertEvent;
+use crate::config::Config;
+use crate::telemetry::Metrics;
+
+/// Time that a receiver has to accept a message.
+pub const SEND_TIMEOUT: Duration = Duration::from_secs(10);
+/// Number of test messages that a person can request from a node in an hour.
+pub const TESTS_PER_HOUR: u64 = 20;
+
+pub struct Alerts {
+    manager: Arc<RepoManager>,
+    access: Arc<Access>,
+    metrics: Arc<Metrics>,
+    config: Config,
+    /// URL of this server for links in messages, without a trailing slash.
+    pub server: String,
+    pub tests: HourlyLimit,
+    mails: HourlyLimit,
+    clients: webhook::Clients,
+    /// Makes the queue look for due deliveries at once.
+    pub due: Notify,
+}
+
+/// The content of one delivery.
+struct Message {
+    /// Id of the delivery.
+    id: Uuid,
+    alert: Alert,
+    event: AlertEvent,
+    /// URL of the alert's page.
+    page: String,
+}
+
+/// A failed attempt. The text is shown to the alert's owner, and never contains a secret.
+#[derive(Debug)]
+enum SendError {
+    Temporary(String),
+    /// The receiver or a limit names the earliest time of the next attempt.
+    Postponed(String, Duration),
+    Permanent(String),
+}
+
+impl Alerts {
+    pub fn new(
+        manager: Arc<RepoManager>,
+        access: Arc<Access>,
+        metrics: Arc<Metrics>,
+        config: &Config,
+        address: std::net::SocketAddr,
+    ) -> Self {
+        let server = match &config.public_url.0 {
+            Some(url) => url.trim_end_matches('/').to_owned(),
+            None if config.tls_certificate.0.is_some() => format!("https://{address}"),
+            None => format!("http://{address}"),
+        };
+        Self {
+            manager,
+            access,
+            metrics,
+            config: config.clone(),
+            server,
+            tests: HourlyLimit::new(TESTS_PER_HOUR),
+            mails: HourlyLimit::new(config.alerts_mails_per_hour),
+            clients: webhook::Clients::default(),
+            due: Notify::new(),
+        }
+    }
+
+    /// Sends deliveries and removes old events, until the task is aborted.
+    pub async fn run(self: Arc<Self>) {
+        tokio::join!(queue::run(&self), maintenance::run(&self));
+    }
+}

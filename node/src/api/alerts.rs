@@ -1,0 +1,269 @@
+//! Search alerts, their events and deliveries.
+
+use aeterna_access::token::Secret;
+use aeterna_repo::catalog::alerts::{self as stored, MatchKind};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::credentials::exposed;
+use super::{links, time_of};
+
+/// An alert to create. All channels are optional.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct AlertRequest {
+    /// At most 100 characters; unique among the caller's alerts.
+    pub name: String,
+    /// The query whose new matches are reported.
+    pub query: String,
+    /// Address that gets an e-mail.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
+    /// URL that gets a signed JSON message.
+    #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub webhook_url: Option<Secret>,
+    /// URL of an incoming webhook of Slack.
+    #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub slack_url: Option<Secret>,
+    /// URL of a workflow of Microsoft Teams.
+    #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub teams_url: Option<Secret>,
+    /// Whether the alert has an Atom feed.
+    #[serde(default)]
+    pub feed: bool,
+}
+
+/// A new alert with its secrets, which no other response contains.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CreatedAlert {
+    pub alert: Alert,
+    /// The key that signs webhook messages, as the Standard Webhooks specification writes it.
+    #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub signing_secret: Option<Secret>,
+    /// URL of the feed, which needs no sign-in.
+    #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub feed_url: Option<Secret>,
+}
+
+/// A query whose new matches are reported.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Alert {
+    pub id: String,
+    pub name: String,
+    pub query: String,
+    /// The principal whose permissions apply.
+    pub owner: String,
+    /// `active` or `paused`.
+    pub state: String,
+    /// The reason, if the server or an administrator paused the alert.
+    pub problem: Option<String>,
+    pub channels: Vec<AlertChannel>,
+    /// Whether the alert has an Atom feed.
+    pub feed: bool,
+    pub created_at: String,
+    /// Time of the newest event. Only the owner sees it.
+    pub last_event_at: Option<String>,
+}
+
+impl Alert {
+    /// Describes an alert for `reader`, with those of `channels` that belong to it.
+    pub fn new(alert: stored::Alert, channels: &[stored::Channel], reader: &str) -> Self {
+        let channels = channels.iter().filter(|channel| channel.alert == alert.id);
+        let described = |channel: &stored::Channel| AlertChannel {
+            kind: channel.kind.clone(),
+            target: channel.target.clone(),
+        };
+        Self {
+            id: alert.id.to_string(),
+            channels: channels.map(described).collect(),
+            // The time would tell others about repositories that they may not see.
+            last_event_at: alert.last_event_at.filter(|_| alert.owner == reader).map(time_of),
+            name: alert.name,
+            query: alert.query,
+            owner: alert.owner,
+            state: if alert.paused { "paused" } else { "active" }.to_owned(),
+            problem: alert.problem,
+            feed: alert.feed_hash.is_some(),
+            created_at: time_of(alert.created_at),
+        }
+    }
+
+    /// Lists the channels and the feed for people.
+    pub fn destinations(&self) -> String {
+        let channels = self.channels.iter().map(AlertChannel::to_string);
+        channels.chain(self.feed.then(|| "feed".to_owned())).collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// A destination of an alert's messages.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AlertChannel {
+    /// `email`, `webhook`, `slack` or `teams`.
+    pub kind: String,
+    /// An e-mail address, or the scheme, host and port of a URL. The rest of a URL is secret.
+    pub target: String,
+}
+
+impl std::fmt::Display for AlertChannel {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} {}", self.kind, self.target)
+    }
+}
+
+/// Alerts, by owner and name.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AlertList {
+    pub alerts: Vec<Alert>,
+}
+
+/// The new matches of one change of a repository.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct AlertEvent {
+    pub id: String,
+    pub created_at: String,
+    /// Whether this is a test message, which has no repository and no matches.
+    pub test: bool,
+    pub repository: String,
+    /// The branch or tag that changed.
+    pub revision: Option<String>,
+    /// The revision's commit after the change.
+    pub commit: Option<String>,
+    pub previous_commit: Option<String>,
+    /// `code`, `commit`, `diff`, `issue` or `pr`.
+    pub kind: String,
+    /// Number of new matches, including those that are not listed.
+    pub total: u64,
+    /// A sentence on the limit that ended the evaluation early. There may then be more matches.
+    pub cut: Option<String>,
+    /// The first 20 matches.
+    pub matches: Vec<AlertMatch>,
+}
+
+/// A new match.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct AlertMatch {
+    /// Empty if the match is in no file.
+    pub path: String,
+    /// Line number, from 1.
+    pub line: Option<u32>,
+    /// The first 300 characters of the matching line.
+    pub text: String,
+    /// Whether a diff removes the line.
+    pub removed: bool,
+    /// The matching commit.
+    pub commit: Option<String>,
+    /// Subject of a commit, or title of an issue.
+    pub title: Option<String>,
+    pub author: Option<String>,
+    /// Number of an issue or pull request.
+    pub number: Option<u64>,
+    /// The page that shows the match: on this server, or for an issue on its forge.
+    pub url: String,
+}
+
+impl AlertEvent {
+    /// `server` is the URL of this server, without a trailing slash.
+    pub fn new(event: stored::AlertEvent, server: &str) -> Self {
+        let content = event.content;
+        let described = |one: &stored::AlertMatch| AlertMatch {
+            url: page_of(&content, one, server),
+            path: one.path.clone(),
+            line: one.line,
+            text: one.text.clone(),
+            removed: one.removed,
+            commit: one.commit.clone(),
+            title: one.title.clone(),
+            author: one.author.clone(),
+            number: one.number,
+        };
+        let matches = content.matches.iter().map(described).collect();
+        Self {
+            id: event.id.to_string(),
+            created_at: time_of(event.created_at),
+            test: event.repository.is_none(),
+            repository: content.repository,
+            revision: content.revision,
+            commit: content.commit,
+            previous_commit: content.previous_commit,
+            kind: content.kind.as_str().to_owned(),
+            total: content.total,
+            cut: content.cut,
+            matches,
+        }
+    }
+}
+
+fn page_of(content: &stored::EventContent, one: &stored::AlertMatch, server: &str) -> String {
+    let name = &content.repository;
+    let commit = one.commit.as_deref().or(content.commit.as_deref()).unwrap_or_default();
+    // The URL comes from a forge, and may have any scheme.
+    let on_forge = one.url.as_deref().and_then(|url| url::Url::parse(url).ok());
+    if let Some(url) = on_forge.filter(|url| matches!(url.scheme(), "http" | "https")) {
+        return url.into();
+    }
+    let page = match content.kind {
+        MatchKind::Code if !one.path.is_empty() => {
+            let line = one.line.map(|line| format!("#L{line}")).unwrap_or_default();
+            format!("{}{line}", links::path("file", name, one.path.as_bytes(), commit))
+        }
+        MatchKind::Commit | MatchKind::Diff => links::commit(name, commit),
+        MatchKind::Code | MatchKind::Issue | MatchKind::Pr => links::repository(name),
+    };
+    format!("{server}{page}")
+}
+
+/// Events, the newest first.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AlertEventList {
+    pub events: Vec<AlertEvent>,
+}
+
+/// The message about one event to one channel.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct AlertDelivery {
+    /// The `webhook-id` or the start of the `Message-ID`, which is the same in every attempt.
+    pub id: String,
+    /// Id of the event.
+    pub event: String,
+    pub channel: AlertChannel,
+    /// `pending`, `delivered`, `failed` or `cancelled`.
+    pub state: String,
+    pub attempts: u32,
+    pub created_at: String,
+    pub last_attempt_at: Option<String>,
+    pub next_attempt_at: Option<String>,
+    /// Why the last attempt failed, or why the delivery was cancelled.
+    pub error: Option<String>,
+}
+
+impl From<stored::Delivery> for AlertDelivery {
+    fn from(delivery: stored::Delivery) -> Self {
+        Self {
+            id: delivery.id.to_string(),
+            event: delivery.event.to_string(),
+            channel: AlertChannel { kind: delivery.kind, target: delivery.target },
+            state: delivery.state.as_str().to_owned(),
+            attempts: delivery.attempts,
+            created_at: time_of(delivery.created_at),
+            last_attempt_at: delivery.last_attempt_at.map(time_of),
+            next_attempt_at: delivery.next_attempt_at.map(time_of),
+            error: delivery.last_error,
+        }
+    }
+}
+
+/// Deliveries, the newest first.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AlertDeliveryList {
+    pub deliveries: Vec<AlertDelivery>,
+}

@@ -1,0 +1,150 @@
+//! The events and deliveries of an alert, and test messages.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_access::Caller;
+use aeterna_index::RepositoryId;
+use aeterna_repo::ManagerError;
+use aeterna_repo::catalog::alerts::{DeliveryState, EventContent, NewAlertEvent};
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use serde::Deserialize;
+use utoipa::IntoParams;
+use uuid::Uuid;
+
+use super::{audit, described, not_found, own};
+use crate::alerts::{SEND_TIMEOUT, TESTS_PER_HOUR};
+use crate::api::alerts::{AlertDeliveryList, AlertEvent, AlertEventList};
+use crate::api::problem::ProblemBody;
+use crate::http::AppState;
+use crate::http::access::Authorized;
+use crate::http::extract::Parameters;
+use crate::http::problem::Problem;
+use crate::http::repos::{NoParameters, limit_of};
+
+/// Time for which a test waits for its deliveries, and the interval at which it reads them.
+const TEST_TIMEOUT: Duration = SEND_TIMEOUT.saturating_add(Duration::from_secs(2));
+const TEST_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Number of the newest deliveries among which a test looks for its own.
+const TEST_DELIVERIES: u32 = 200;
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct NewestParameters {
+    /// Number of the newest entries to look at, 1 to 1000; default 100.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<i64>,
+}
+
+pub(super) fn permissions_unavailable() -> Problem {
+    let detail = "permissions cannot be checked now; try again in a moment";
+    Problem::unavailable("catalog-unavailable", detail)
+}
+
+/// Returns those of the repositories that the caller may not see now.
+async fn hidden(
+    state: &AppState,
+    caller: &Caller,
+    repositories: HashSet<RepositoryId>,
+) -> Result<HashSet<RepositoryId>, Problem> {
+    let mut hidden = HashSet::new();
+    for repository in repositories {
+        if !state.access.may_see(caller, repository).await.map_err(|_| permissions_unavailable())? {
+            hidden.insert(repository);
+        }
+    }
+    Ok(hidden)
+}
+
+/// Lists the newest events of an alert, without those in repositories that the caller may not see.
+#[utoipa::path(get, path = "/api/v1/alerts/{id}/events", tag = "alerts", operation_id = "list_alert_events",
+    params(("id" = String, Path, description = "Id or name of the alert"), NewestParameters), responses(
+    (status = 200, body = AlertEventList),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn events(
+    State(state): State<Arc<AppState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<NewestParameters>,
+) -> Result<Json<AlertEventList>, Problem> {
+    let alert = own(&state, &caller, &id).await?;
+    let found = state.manager.catalog().alert_events(alert.id, limit_of(parameters.limit)?).await;
+    let mut found = found.map_err(ManagerError::from)?;
+    let repositories = found.iter().filter_map(|event| event.repository).collect();
+    let hidden = hidden(&state, &caller, repositories).await?;
+    found.retain(|event| event.repository.is_none_or(|id| !hidden.contains(&id)));
+    let events = found.into_iter().map(|event| AlertEvent::new(event, &state.alerts.server));
+    Ok(Json(AlertEventList { events: events.collect() }))
+}
+
+/// Lists the newest deliveries of an alert, without those about repositories that the caller may
+/// not see.
+#[utoipa::path(get, path = "/api/v1/alerts/{id}/deliveries", tag = "alerts", operation_id = "list_alert_deliveries",
+    params(("id" = String, Path, description = "Id or name of the alert"), NewestParameters), responses(
+    (status = 200, body = AlertDeliveryList),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn deliveries(
+    State(state): State<Arc<AppState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(parameters): Parameters<NewestParameters>,
+) -> Result<Json<AlertDeliveryList>, Problem> {
+    let (alert, limit) = (own(&state, &caller, &id).await?, limit_of(parameters.limit)?);
+    let found = state.manager.catalog().alert_deliveries(alert.id, limit).await;
+    let mut found = found.map_err(ManagerError::from)?;
+    let repositories = found.iter().filter_map(|delivery| delivery.repository).collect();
+    let hidden = hidden(&state, &caller, repositories).await?;
+    found.retain(|delivery| delivery.repository.is_none_or(|id| !hidden.contains(&id)));
+    Ok(Json(AlertDeliveryList { deliveries: found.into_iter().map(Into::into).collect() }))
+}
+
+/// Sends a test message to each channel of an alert once, and waits for the outcomes.
+#[utoipa::path(post, path = "/api/v1/alerts/{id}/test", tag = "alerts", operation_id = "test_alert",
+    params(("id" = String, Path, description = "Id or name of the alert")), responses(
+    (status = 200, body = AlertDeliveryList),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 429, description = "The caller has sent too many test messages", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn test(
+    State(state): State<Arc<AppState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<AlertDeliveryList>, Problem> {
+    let alert = own(&state, &caller, &id).await?;
+    state.alerts.tests.take(&caller.tenant, &caller.principal).map_err(|wait| {
+        let detail = format!(
+            "you have tested alerts {TESTS_PER_HOUR} times within an hour; try again later"
+        );
+        Problem::new(StatusCode::TOO_MANY_REQUESTS, "rate-limit-exceeded", detail)
+            .retry_after(wait.as_secs() + 1)
+    })?;
+    let id = alert.id;
+    let alert = described(&state, &caller, alert).await?;
+    audit(&state, &caller, "test", &alert).await?;
+    let catalog = state.manager.catalog();
+    let key = format!("test {}", Uuid::now_v7());
+    let new =
+        [NewAlertEvent { alert: id, repository: None, key, content: EventContent::default() }];
+    let added = catalog.add_alert_events(&new).await.map_err(ManagerError::from)?;
+    let event = added.first().copied().ok_or_else(not_found)?;
+    state.alerts.due.notify_one();
+    let started = Instant::now();
+    loop {
+        let found = catalog.alert_deliveries(id, TEST_DELIVERIES).await;
+        let mut found = found.map_err(ManagerError::from)?;
+        found.retain(|delivery| delivery.event == event);
+        let is_done = found.iter().all(|delivery| delivery.state != DeliveryState::Pending);
+        if is_done || started.elapsed() > TEST_TIMEOUT {
+            let deliveries = found.into_iter().map(Into::into).collect();
+            return Ok(Json(AlertDeliveryList { deliveries }));
+        }
+        tokio::time::sleep(TEST_POLL_INTERVAL).await;
+    }
+}

@@ -1,0 +1,231 @@
+//! `/api/v1/alerts`. People manage their own alerts. Those who manage everyone's tokens can also
+//! list, pause and remove everyone's alerts, but not read their events.
+
+mod create;
+mod events;
+mod feed;
+
+use std::sync::Arc;
+
+use aeterna_access::audit::{AuditEvent, Object};
+use aeterna_access::policy::Resource;
+use aeterna_access::{Action, Caller, Scope};
+use aeterna_repo::ManagerError;
+use aeterna_repo::catalog::alerts as stored;
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use serde::Deserialize;
+use utoipa::IntoParams;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+use uuid::Uuid;
+
+use super::AppState;
+use super::access::{Authorized, forbidden};
+use super::extract::Parameters;
+use super::problem::Problem;
+use super::repos::NoParameters;
+use crate::api::alerts::{Alert, AlertList};
+use crate::api::problem::ProblemBody;
+use crate::evaluation::check_query;
+
+/// The action in the audit log. Policies do not know it.
+const AUDITED_AS: &str = "ManageAlerts";
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct AlertParameters {
+    /// List the alerts of the whole tenant, which needs the action `ManageTokens`. Default: only
+    /// the caller's.
+    all: Option<bool>,
+}
+
+pub fn routes() -> OpenApiRouter<Arc<AppState>> {
+    OpenApiRouter::new()
+        .routes(routes!(list, create::create))
+        .routes(routes!(show, remove))
+        .routes(routes!(pause))
+        .routes(routes!(resume))
+        .routes(routes!(events::test))
+        .routes(routes!(events::events))
+        .routes(routes!(events::deliveries))
+        .routes(routes!(feed::feed))
+}
+
+fn check_scope(caller: &Caller) -> Result<(), Problem> {
+    match caller.scopes.as_ref().is_none_or(|scopes| scopes.contains(&Scope::Search)) {
+        true => Ok(()),
+        false => {
+            let detail = "alerts need a token with the scope `search`";
+            Err(Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail))
+        }
+    }
+}
+
+fn not_found() -> Problem {
+    let detail = "you have no such alert; `aeterna alert list` shows those that you have";
+    Problem::new(StatusCode::NOT_FOUND, "alert-not-found", detail)
+}
+
+/// Finds one of the caller's alerts by id or name.
+async fn own(state: &AppState, caller: &Caller, what: &str) -> Result<stored::Alert, Problem> {
+    check_scope(caller)?;
+    let all = state.manager.catalog().alerts(&caller.tenant, Some(&caller.principal)).await;
+    let id = Uuid::parse_str(what).ok();
+    let is_wanted = |alert: &stored::Alert| Some(alert.id) == id || alert.name == what;
+    all.map_err(ManagerError::from)?.into_iter().find(is_wanted).ok_or_else(not_found)
+}
+
+/// Like [`own`], but an administrator also finds the alerts of others by id.
+async fn managed(state: &AppState, caller: &Caller, what: &str) -> Result<stored::Alert, Problem> {
+    match Uuid::parse_str(what) {
+        Ok(id) if is_administrator(state, caller) => {
+            let alert = state.manager.catalog().alert(id).await.map_err(ManagerError::from)?;
+            alert.filter(|alert| alert.tenant == caller.tenant).ok_or_else(not_found)
+        }
+        _ => own(state, caller, what).await,
+    }
+}
+
+fn is_administrator(state: &AppState, caller: &Caller) -> bool {
+    state.access.allows(caller, Action::ManageTokens, &Resource::Tenant(&caller.tenant))
+}
+
+async fn described(
+    state: &AppState,
+    caller: &Caller,
+    alert: stored::Alert,
+) -> Result<Alert, Problem> {
+    let channels = state.manager.catalog().alert_channels(&alert.tenant, Some(&alert.owner)).await;
+    Ok(Alert::new(alert, &channels.map_err(ManagerError::from)?, &caller.principal))
+}
+
+/// Records an operation in the audit log, before it is performed.
+async fn audit(
+    state: &AppState,
+    caller: &Caller,
+    operation: &str,
+    alert: &Alert,
+) -> Result<(), Problem> {
+    if !state.access.records(caller) {
+        return Ok(());
+    }
+    let Alert { id, name, owner, query, .. } = alert;
+    let name = format!("alert {name} of {owner} to [{}]: {query}", alert.destinations());
+    let object = Object { name, url: None, id: Some(id.clone()) };
+    let event = AuditEvent::decision(caller, Action::SearchRepository, &object, operation, true);
+    let event = AuditEvent { action: AUDITED_AS.to_owned(), ..event };
+    state.manager.catalog().append_audit(&[event]).await.map_err(ManagerError::from)?;
+    Ok(())
+}
+
+/// Lists alerts, by owner and name.
+#[utoipa::path(get, path = "/api/v1/alerts", tag = "alerts", operation_id = "list_alerts", params(AlertParameters), responses(
+    (status = 200, body = AlertList),
+    (status = 403, description = "The caller may not list everyone's alerts", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn list(
+    State(state): State<Arc<AppState>>,
+    Authorized { caller, .. }: Authorized,
+    Parameters(parameters): Parameters<AlertParameters>,
+) -> Result<Json<AlertList>, Problem> {
+    let owner = match parameters.all {
+        Some(true) if is_administrator(&state, &caller) => None,
+        Some(true) => return Err(forbidden(Action::ManageTokens)),
+        _ => check_scope(&caller).map(|()| Some(&*caller.principal))?,
+    };
+    let catalog = state.manager.catalog();
+    let alerts = catalog.alerts(&caller.tenant, owner).await.map_err(ManagerError::from)?;
+    let mut channels =
+        catalog.alert_channels(&caller.tenant, owner).await.map_err(ManagerError::from)?;
+    channels.sort_by_key(|channel| channel.alert);
+    let described = |alert: stored::Alert| {
+        let start = channels.partition_point(|channel| channel.alert < alert.id);
+        let end = channels.partition_point(|channel| channel.alert <= alert.id);
+        Alert::new(alert, &channels[start..end], &caller.principal)
+    };
+    Ok(Json(AlertList { alerts: alerts.into_iter().map(described).collect() }))
+}
+
+/// Shows an alert.
+#[utoipa::path(get, path = "/api/v1/alerts/{id}", tag = "alerts", operation_id = "show_alert",
+    params(("id" = String, Path, description = "Id or name of the alert")), responses(
+    (status = 200, body = Alert),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn show(
+    State(state): State<Arc<AppState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<Alert>, Problem> {
+    let alert = managed(&state, &caller, &id).await?;
+    described(&state, &caller, alert).await.map(Json)
+}
+
+/// Pauses an alert, and cancels its pending deliveries.
+#[utoipa::path(post, path = "/api/v1/alerts/{id}/pause", tag = "alerts", operation_id = "pause_alert",
+    params(("id" = String, Path, description = "Id or name of the alert")), responses(
+    (status = 200, body = Alert),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn pause(
+    State(state): State<Arc<AppState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<Alert>, Problem> {
+    let alert = managed(&state, &caller, &id).await?;
+    let (id, is_own) = (alert.id, alert.owner == caller.principal);
+    let alert = described(&state, &caller, alert).await?;
+    audit(&state, &caller, "pause", &alert).await?;
+    let problem = (!is_own).then(|| format!("{} paused the alert", caller.principal));
+    let paused = state.manager.catalog().pause_alert(id, problem.as_deref()).await;
+    paused.map_err(ManagerError::from)?;
+    Ok(Json(Alert { state: "paused".to_owned(), problem, ..alert }))
+}
+
+/// Resumes an alert under the caller's current sign-in. Changes during the pause are not reported.
+#[utoipa::path(post, path = "/api/v1/alerts/{id}/resume", tag = "alerts", operation_id = "resume_alert",
+    params(("id" = String, Path, description = "Id or name of the alert")), responses(
+    (status = 200, body = Alert),
+    (status = 400, description = "The query is no longer valid", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn resume(
+    State(state): State<Arc<AppState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<Json<Alert>, Problem> {
+    let alert = own(&state, &caller, &id).await?;
+    check_query(&state, &caller, &alert.query).await?;
+    let id = alert.id;
+    let alert = described(&state, &caller, alert).await?;
+    audit(&state, &caller, "resume", &alert).await?;
+    let credential = state.access.alert_credential(&caller);
+    state.manager.catalog().resume_alert(id, &credential).await.map_err(ManagerError::from)?;
+    Ok(Json(Alert { state: "active".to_owned(), problem: None, ..alert }))
+}
+
+/// Removes an alert with its events and deliveries.
+#[utoipa::path(delete, path = "/api/v1/alerts/{id}", tag = "alerts", operation_id = "remove_alert",
+    params(("id" = String, Path, description = "Id or name of the alert")), responses(
+    (status = 204, description = "The alert was removed"),
+    (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn remove(
+    State(state): State<Arc<AppState>>,
+    Authorized { caller, .. }: Authorized,
+    Path(id): Path<String>,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+) -> Result<StatusCode, Problem> {
+    let alert = managed(&state, &caller, &id).await?;
+    let id = alert.id;
+    let alert = described(&state, &caller, alert).await?;
+    audit(&state, &caller, "remove", &alert).await?;
+    state.manager.catalog().remove_alert(id).await.map_err(ManagerError::from)?;
+    Ok(StatusCode::NO_CONTENT)
+}
