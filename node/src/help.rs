@@ -49,6 +49,7 @@ pub static PAGES: &[Page] = pages![
     "recovery"
     "repositories"
     "saved-searches"
+    "search-alerts"
     "web"
 ];
 

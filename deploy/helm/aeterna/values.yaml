@@ -70,6 +70,11 @@ openid:
   # Secret whose key client-secret has the client secret. A public client has none.
   existingSecret: ""
 
+# Mail server for search alerts. Its other settings, such as smtp.host, belong in settings; see docs/search-alerts.md.
+smtp:
+  # Secret whose key password has the password of smtp.user.
+  existingSecret: ""
+
 # Secret with the cluster key (key) and the administrator token (token), at least 32 characters each. Default: created at
 # the first installation. Required by tools that render the chart without a cluster, such as Argo CD.
 existingSecret: ""

@@ -63,6 +63,10 @@
       name: {{ . }}
       key: {{ $.Values.redis.secretKey }}
 {{- end }}
+{{- if (.Values.smtp).existingSecret }}
+- name: AETERNA_SMTP_PASSWORD_FILE
+  value: /etc/aeterna/smtp-password
+{{- end }}
 - name: COLD_STORAGE_PROVIDER
   value: {{ .Values.coldStorage.provider }}
 - name: COLD_STORAGE_BUCKET

@@ -135,6 +135,13 @@ spec:
                     - key: client-secret
                       path: client-secret
               {{- end }}
+              {{- with (.Values.smtp).existingSecret }}
+              - secret:
+                  name: {{ . }}
+                  items:
+                    - key: password
+                      path: smtp-password
+              {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

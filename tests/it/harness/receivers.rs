@@ -1,0 +1,158 @@
+//! Receivers of alerts: an HTTP server whose answers a test gives, and a real mail server.
+
+use std::collections::HashMap;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{Receiver, channel};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::SETTLED;
+
+/// Variables with a Python, and with the folder of `aiosmtpd` for it.
+const PYTHON: &str = "AETERNA_TEST_PYTHON";
+const SMTP_PACKAGES: &str = "AETERNA_TEST_SMTP_PACKAGES";
+
+pub struct WebhookReceiver {
+    pub address: SocketAddr,
+    requests: Receiver<Posted>,
+}
+
+/// A request, whose connection stays open until it is answered or dropped.
+#[derive(Debug)]
+pub struct Posted {
+    pub target: String,
+    /// The names are in lower case.
+    pub headers: HashMap<String, String>,
+    pub body: Vec<u8>,
+    stream: TcpStream,
+}
+
+impl WebhookReceiver {
+    pub fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let (sender, requests) = channel();
+        std::thread::spawn(move || {
+            let mut all = listener.incoming().flatten().filter_map(Posted::read);
+            all.try_for_each(|posted| sender.send(posted).ok())
+        });
+        Self { address, requests }
+    }
+
+    pub fn url(&self, path: &str) -> String {
+        format!("http://{}/{path}", self.address)
+    }
+
+    #[track_caller]
+    pub fn receive(&self) -> Posted {
+        self.requests.recv_timeout(SETTLED).expect("a request")
+    }
+
+    /// Returns the number of requests that have arrived since the last call or `receive`.
+    pub fn unread(&self) -> usize {
+        self.requests.try_iter().count()
+    }
+}
+
+impl Posted {
+    fn read(stream: TcpStream) -> Option<Self> {
+        let mut reader = BufReader::new(stream.try_clone().ok()?);
+        let lines = reader.by_ref().lines().map_while(Result::ok);
+        let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+        let target = head.first()?.split(' ').nth(1)?.to_owned();
+        let headers = head.iter().filter_map(|line| line.split_once(": "));
+        let headers: HashMap<String, String> =
+            headers.map(|(name, value)| (name.to_lowercase(), value.to_owned())).collect();
+        let mut body = vec![0; headers.get("content-length")?.parse().ok()?];
+        reader.read_exact(&mut body).ok()?;
+        Some(Self { target, headers, body, stream })
+    }
+
+    pub fn json(&self) -> Value {
+        serde_json::from_slice(&self.body).unwrap()
+    }
+
+    /// Answers with a status, which further header lines may follow.
+    pub fn answer(mut self, status: &str) -> Self {
+        let head = format!("HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+        self.stream.write_all(head.as_bytes()).unwrap();
+        self
+    }
+}
+
+pub fn python() -> Command {
+    let [program, packages] = [PYTHON, SMTP_PACKAGES].map(|variable| {
+        std::env::var_os(variable).unwrap_or_else(|| {
+            panic!("{variable} is not set: run `cargo xtask test`, which installs a mail server")
+        })
+    });
+    let mut command = Command::new(program);
+    command.env("PYTHONPATH", packages);
+    command
+}
+
+/// `tests/servers/smtp.py`, with a self-signed certificate.
+pub struct MailServer {
+    child: Child,
+    ports: Value,
+    lines: Receiver<String>,
+    folder: TempDir,
+}
+
+impl MailServer {
+    pub const PASSWORD: &str = "password-of-the-mail-server";
+
+    pub fn start() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let [certificate, key, password] =
+            ["certificate.pem", "key.pem", "password"].map(|name| folder.path().join(name));
+        let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        std::fs::write(&certificate, signed.cert.pem()).unwrap();
+        std::fs::write(&key, signed.signing_key.serialize_pem()).unwrap();
+        std::fs::write(password, Self::PASSWORD).unwrap();
+        let script = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("servers/smtp.py");
+        let mut command = python();
+        command.args(["-W", "ignore"]).args([script, certificate, key]).args(["aeterna", Self::PASSWORD]);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let output = BufReader::new(child.stdout.take().unwrap());
+        let (sender, lines) = channel();
+        std::thread::spawn(move || {
+            output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
+        });
+        let mut server = Self { child, ports: Value::Null, lines, folder };
+        server.ports = server.receive();
+        server
+    }
+
+    /// Returns the settings for sending to `example.com`, with this value of `smtp.security`.
+    pub fn settings(&self, security: &str) -> Vec<String> {
+        let folder = self.folder.path().display();
+        let mut settings = vec![
+            "smtp.host=127.0.0.1".to_owned(),
+            format!("smtp.port={}", self.ports[security]),
+            format!("smtp.security={security}"),
+            format!("smtp.ca_certificate={folder}/certificate.pem"),
+            format!("smtp.password_file={folder}/password"),
+            "smtp.from=Aeterna <search@example.org>".to_owned(),
+            "alerts.mail_domains=example.com".to_owned(),
+        ];
+        settings.extend((security != "none").then(|| "smtp.user=aeterna".to_owned()));
+        settings
+    }
+
+    #[track_caller]
+    pub fn receive(&self) -> Value {
+        serde_json::from_str(&self.lines.recv_timeout(SETTLED).expect("an e-mail")).unwrap()
+    }
+}
+
+impl Drop for MailServer {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
