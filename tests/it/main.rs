@@ -5,6 +5,7 @@ mod harness;
 
 mod access;
 mod accounts;
+mod alerts;
 mod archive;
 mod audit;
 mod backups;

@@ -129,10 +129,7 @@ async fn attempt(
                 paused.map_err(|error| internal("cannot pause the alert", &error))?;
                 return Ok(DeliveryOutcome::Cancelled(reason.to_owned()));
             }
-            Err(_) => {
-                let reason = "the owner's permissions cannot be checked now";
-                return Err(SendError::Temporary(reason.to_owned()));
-            }
+            Err(error) => return Err(internal("cannot check the owner's permissions", &error)),
         }
     }
     let page = format!("{}/alerts/{}", alerts.server, alert.id);

@@ -5,13 +5,14 @@ use std::path::PathBuf;
 
 use aeterna_access::token::Secret;
 use reqwest::Method;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 use super::access::{get, print_json, send};
 use super::alert_args::{AddAlertArgs, AlertArgs, AlertCommand, NamedAlert, NewestArgs};
 use super::client::Client;
 use super::git_credentials::{read, secret_of};
+use super::saved::find_search;
 use super::terminal::{aligned, print_headed_table, printable};
 use super::{CommandError, Exit};
 use crate::alerts::summary::Summary;
@@ -54,12 +55,8 @@ pub async fn run(args: &AlertArgs) -> Result<Exit, CommandError> {
 }
 
 async fn add(client: &Client, args: &AddAlertArgs) -> Result<CreatedAlert, CommandError> {
-    #[derive(Deserialize)]
-    struct Saved {
-        query: String,
-    }
     let query = match &args.saved {
-        Some(name) => get::<Saved>(client, &["saved-searches", name], &[]).await?.query,
+        Some(name) => find_search(client, name).await?.query,
         None => args.query.clone().unwrap_or_default(),
     };
     let request = AlertRequest {

@@ -41,7 +41,9 @@ fn a_killed_node_repeats_the_delivery_with_the_same_id() {
     std::fs::write(&key_file, new_key).unwrap();
     database.session().execute("UPDATE codesearch_alert_events SET created_at = 0".to_owned());
     let server = Server::start_in(data.path(), &options);
-    wait_for("the removal of old events", || ended_deliveries(&server, "a").is_empty().then_some(()));
+    wait_for("the removal of old events", || {
+        ended_deliveries(&server, "a").is_empty().then_some(())
+    });
     push(&server, &git, "newer.txt");
     assert_signed(&hook.receive().answer("200 OK"), &created);
 }
@@ -65,10 +67,16 @@ fn a_receiver_that_hangs_does_not_delay_others() {
 
     let last = format!("/api/v1/alerts/slow%20{}", 3 * AT_ONCE - 1);
     assert_eq!(server.post(&format!("{last}/pause"), &json!({})).json()["state"], "paused");
-    assert_eq!(server.get(&format!("{last}/deliveries")).json()["deliveries"][0]["state"], "cancelled");
+    assert_eq!(
+        server.get(&format!("{last}/deliveries")).json()["deliveries"][0]["state"],
+        "cancelled"
+    );
 
     for (user, state) in [("ann", "delivered"), ("unknown", "failed")] {
-        create(&server, &json!({"name": user, "query": "other", "email": format!("{user}@example.com")}));
+        create(
+            &server,
+            &json!({"name": user, "query": "other", "email": format!("{user}@example.com")}),
+        );
         let sent = server.post(&format!("/api/v1/alerts/{user}/test"), &json!({})).json();
         assert_eq!(sent["deliveries"][0]["state"], state, "{sent}");
         assert_eq!(sent.to_string().contains("no such user"), state == "failed", "{sent}");

@@ -8,7 +8,8 @@ use crate::web::page;
 
 #[test]
 fn only_allowed_destinations_get_messages() {
-    let (mail, hook, other) = (MailServer::start(), WebhookReceiver::start(), WebhookReceiver::start());
+    let (mail, hook, other) =
+        (MailServer::start(), WebhookReceiver::start(), WebhookReceiver::start());
     let settings = [LOOPBACK, "alerts.hosts=localhost,*.example.com", "alerts.max_per_person=2"];
     let server = Server::start_with(&options(&mail, "none", &settings));
     let port = other.address.port();
@@ -25,7 +26,8 @@ fn only_allowed_destinations_get_messages() {
     ] {
         let mut alert = json!({"name": "a", "query": "needle"});
         alert[field] = json!(value);
-        let problem = server.post("/api/v1/alerts", &alert).assert_problem(400, "invalid-parameter");
+        let problem =
+            server.post("/api/v1/alerts", &alert).assert_problem(400, "invalid-parameter");
         let detail = problem["detail"].as_str().unwrap();
         assert_eq!(problem["parameter"], field);
         assert!(detail.contains(reason) && !detail.contains("hunter2"), "{detail}");
@@ -55,7 +57,8 @@ fn only_allowed_destinations_get_messages() {
     refused.unwrap().assert_problem(429, "rate-limit-exceeded");
     assert!(!server.log().contains("hunter2"));
 
-    let mut open_relay = aeterna(&["serve", "--listen", "127.0.0.1:0", "--set", "smtp.host=127.0.0.1"]);
+    let mut open_relay =
+        aeterna(&["serve", "--listen", "127.0.0.1:0", "--set", "smtp.host=127.0.0.1"]);
     let refused = run(&mut open_relay);
     assert!(refused.code == 2 && refused.stderr.contains("alerts.mail_domains"), "{refused:?}");
 }
@@ -69,7 +72,8 @@ fn commands_and_forms_manage_alerts() {
         assert_eq!(ran.code, 0, "{ran:?}");
         ran.stdout
     };
-    let saved = Request::new("PUT", "/api/v1/saved-searches/todo").json(&json!({"query": "TODO lang:go"}));
+    let saved =
+        Request::new("PUT", "/api/v1/saved-searches/todo").json(&json!({"query": "TODO lang:go"}));
     assert!(saved.send(server.address).status < 300);
     let file = server.data().join("url");
     std::fs::write(&file, format!("{}\n", hook.url("path"))).unwrap();

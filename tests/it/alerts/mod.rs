@@ -78,7 +78,8 @@ fn from_base64(text: &str) -> Vec<u8> {
 fn assert_signed(posted: &Posted, created: &Value) {
     let key = created["signingSecret"].as_str().unwrap().strip_prefix("whsec_").unwrap();
     let key = hmac::Key::new(hmac::HMAC_SHA256, &from_base64(key));
-    let start = format!("{}.{}.", posted.headers["webhook-id"], posted.headers["webhook-timestamp"]);
+    let start =
+        format!("{}.{}.", posted.headers["webhook-id"], posted.headers["webhook-timestamp"]);
     let signature = from_base64(posted.headers["webhook-signature"].strip_prefix("v1,").unwrap());
     hmac::verify(&key, &[start.as_bytes(), &posted.body].concat(), &signature).unwrap();
 }
@@ -159,7 +160,8 @@ fn a_new_match_reaches_every_channel_as_text() {
     assert_eq!(of("webhook")["attempts"], 2);
     let message_id = format!("<{}@example.org>", of("email")["id"].as_str().unwrap());
     assert_eq!(letter["headers"]["message-id"], message_id);
-    let retried = "code_search_alert_delivery_attempts_total{channel=\"webhook\",outcome=\"retried\"} 1";
+    let retried =
+        "code_search_alert_delivery_attempts_total{channel=\"webhook\",outcome=\"retried\"} 1";
     assert!(server.get("/metrics").text().contains(retried));
 
     let feed = feed_target(&created);

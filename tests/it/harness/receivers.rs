@@ -116,7 +116,10 @@ impl MailServer {
         std::fs::write(password, Self::PASSWORD).unwrap();
         let script = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("servers/smtp.py");
         let mut command = python();
-        command.args(["-W", "ignore"]).args([script, certificate, key]).args(["aeterna", Self::PASSWORD]);
+        command
+            .args(["-W", "ignore"])
+            .args([script, certificate, key])
+            .args(["aeterna", Self::PASSWORD]);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let output = BufReader::new(child.stdout.take().unwrap());
         let (sender, lines) = channel();

@@ -36,6 +36,9 @@ const BROWSER: &str = "AETERNA_TEST_BROWSER";
 const BROWSER_MODULES: &str = "AETERNA_TEST_BROWSER_MODULES";
 /// Variable with the folder of `prometheus` and `promtool`.
 const PROMETHEUS: &str = "AETERNA_TEST_PROMETHEUS";
+/// Variables with a Python, and with the folder of the packages for `tests/servers/smtp.py`.
+const PYTHON: &str = "AETERNA_TEST_PYTHON";
+const SMTP_PACKAGES: &str = "AETERNA_TEST_SMTP_PACKAGES";
 /// The oldest supported git, which Debian 11 has.
 const OLDEST_GIT: (u32, u32) = (2, 30);
 
@@ -75,6 +78,8 @@ pub(super) struct Services {
     secrets: Secrets,
     browser: Browser,
     prometheus: PathBuf,
+    /// A Python, and the folder of aiosmtpd.
+    smtp: (PathBuf, PathBuf),
 }
 
 impl Services {
@@ -105,7 +110,20 @@ impl Services {
         println!("{}, {BROWSER} set", browser.modules.packages);
         let prometheus = prometheus::programs()?;
         println!("Prometheus, {PROMETHEUS} set");
-        Ok(Self { pgbouncer, replica, postgres, s3, azure, openid, secrets, browser, prometheus })
+        let smtp = tools::python_packages("aiosmtpd-1.4.6", &["aiosmtpd==1.4.6"])?;
+        println!("aiosmtpd, {SMTP_PACKAGES} set");
+        Ok(Self {
+            pgbouncer,
+            replica,
+            postgres,
+            s3,
+            azure,
+            openid,
+            secrets,
+            browser,
+            prometheus,
+            smtp,
+        })
     }
 
     pub(super) fn set_variables(&self, command: &mut Command) {
@@ -121,6 +139,8 @@ impl Services {
             .env(BROWSER, &self.browser.program)
             .env(BROWSER_MODULES, &self.browser.modules.folder)
             .env(PROMETHEUS, &self.prometheus)
+            .env(PYTHON, &self.smtp.0)
+            .env(SMTP_PACKAGES, &self.smtp.1)
             // Tests must not depend on the user's environment.
             .env_remove("DATABASE_URL")
             .env_remove("REDIS_URL")

@@ -16,6 +16,7 @@ use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::{audit, described, not_found, own};
+use crate::access::PermissionsUnavailable;
 use crate::alerts::{SEND_TIMEOUT, TESTS_PER_HOUR};
 use crate::api::alerts::{AlertDeliveryList, AlertEvent, AlertEventList};
 use crate::api::problem::ProblemBody;
@@ -40,24 +41,26 @@ pub struct NewestParameters {
     limit: Option<i64>,
 }
 
-pub(super) fn permissions_unavailable() -> Problem {
+pub(super) fn permissions_unavailable(error: PermissionsUnavailable) -> Problem {
+    tracing::warn!(%error, "cannot show the events of an alert");
     let detail = "permissions cannot be checked now; try again in a moment";
     Problem::unavailable("catalog-unavailable", detail)
 }
 
-/// Returns those of the repositories that the caller may not see now.
-async fn hidden(
+/// Drops the entries about repositories that the caller may not see now.
+pub(super) async fn visible<T>(
     state: &AppState,
     caller: &Caller,
-    repositories: HashSet<RepositoryId>,
-) -> Result<HashSet<RepositoryId>, Problem> {
-    let mut hidden = HashSet::new();
+    mut entries: Vec<T>,
+    repository_of: fn(&T) -> Option<RepositoryId>,
+) -> Result<Vec<T>, Problem> {
+    let repositories: HashSet<RepositoryId> = entries.iter().filter_map(repository_of).collect();
     for repository in repositories {
-        if !state.access.may_see(caller, repository).await.map_err(|_| permissions_unavailable())? {
-            hidden.insert(repository);
+        if !state.access.may_see(caller, repository).await.map_err(permissions_unavailable)? {
+            entries.retain(|entry| repository_of(entry) != Some(repository));
         }
     }
-    Ok(hidden)
+    Ok(entries)
 }
 
 /// Lists the newest events of an alert, without those in repositories that the caller may not see.
@@ -74,10 +77,8 @@ pub async fn events(
 ) -> Result<Json<AlertEventList>, Problem> {
     let alert = own(&state, &caller, &id).await?;
     let found = state.manager.catalog().alert_events(alert.id, limit_of(parameters.limit)?).await;
-    let mut found = found.map_err(ManagerError::from)?;
-    let repositories = found.iter().filter_map(|event| event.repository).collect();
-    let hidden = hidden(&state, &caller, repositories).await?;
-    found.retain(|event| event.repository.is_none_or(|id| !hidden.contains(&id)));
+    let found = found.map_err(ManagerError::from)?;
+    let found = visible(&state, &caller, found, |event| event.repository).await?;
     let events = found.into_iter().map(|event| AlertEvent::new(event, &state.alerts.server));
     Ok(Json(AlertEventList { events: events.collect() }))
 }
@@ -97,10 +98,8 @@ pub async fn deliveries(
 ) -> Result<Json<AlertDeliveryList>, Problem> {
     let (alert, limit) = (own(&state, &caller, &id).await?, limit_of(parameters.limit)?);
     let found = state.manager.catalog().alert_deliveries(alert.id, limit).await;
-    let mut found = found.map_err(ManagerError::from)?;
-    let repositories = found.iter().filter_map(|delivery| delivery.repository).collect();
-    let hidden = hidden(&state, &caller, repositories).await?;
-    found.retain(|delivery| delivery.repository.is_none_or(|id| !hidden.contains(&id)));
+    let found = found.map_err(ManagerError::from)?;
+    let found = visible(&state, &caller, found, |delivery| delivery.repository).await?;
     Ok(Json(AlertDeliveryList { deliveries: found.into_iter().map(Into::into).collect() }))
 }
 

@@ -1,6 +1,5 @@
 //! The Atom feed of an alert (RFC 4287). Feed readers cannot sign in, so its URL has a token.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use aeterna_access::audit::Digest;
@@ -16,8 +15,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::events::permissions_unavailable;
-use crate::access::Permission;
+use super::events::{permissions_unavailable, visible};
 use crate::alerts::summary::{Summary, one_line};
 use crate::api::alerts::AlertEvent;
 use crate::api::problem::ProblemBody;
@@ -83,18 +81,11 @@ async fn visible_events(
     state: &AppState,
     alert: &stored::Alert,
 ) -> Result<Vec<stored::AlertEvent>, Problem> {
+    let owner =
+        state.access.alert_owner(&alert.credential).await.map_err(permissions_unavailable)?;
+    let owner = owner.map_err(|_| not_found())?;
     let events = state.manager.catalog().alert_events(alert.id, MAX_ENTRIES).await;
-    let mut events = events.map_err(ManagerError::from)?;
-    let repositories: HashSet<_> = events.iter().filter_map(|event| event.repository).collect();
-    for repository in repositories {
-        match state.access.alert_may_see(&alert.credential, repository).await {
-            Ok(Permission::Granted) => {}
-            Ok(Permission::Denied) => events.retain(|event| event.repository != Some(repository)),
-            Ok(Permission::OwnerGone(_)) => return Err(not_found()),
-            Err(_) => return Err(permissions_unavailable()),
-        }
-    }
-    Ok(events)
+    visible(state, &owner, events.map_err(ManagerError::from)?, |event| event.repository).await
 }
 
 /// Returns the 50 newest events of an alert as an Atom feed.

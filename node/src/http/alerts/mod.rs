@@ -7,7 +7,7 @@ mod feed;
 
 use std::sync::Arc;
 
-use aeterna_access::audit::{AuditEvent, Object};
+use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
 use aeterna_access::{Action, Caller, Scope};
 use aeterna_repo::ManagerError;
@@ -109,16 +109,11 @@ async fn audit(
     operation: &str,
     alert: &Alert,
 ) -> Result<(), Problem> {
-    if !state.access.records(caller) {
-        return Ok(());
-    }
     let Alert { id, name, owner, query, .. } = alert;
     let name = format!("alert {name} of {owner} to [{}]: {query}", alert.destinations());
     let object = Object { name, url: None, id: Some(id.clone()) };
-    let event = AuditEvent::decision(caller, Action::SearchRepository, &object, operation, true);
-    let event = AuditEvent { action: AUDITED_AS.to_owned(), ..event };
-    state.manager.catalog().append_audit(&[event]).await.map_err(ManagerError::from)?;
-    Ok(())
+    let recorded = state.access.record_as(caller, AUDITED_AS, &object, operation, true).await;
+    Ok(recorded.map_err(ManagerError::from)?)
 }
 
 /// Lists alerts, by owner and name.
