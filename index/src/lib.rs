@@ -56,5 +56,5 @@ pub use shard::{
     HistoryCut, HistoryGaps, HistoryUpdate, LastChange, MANIFEST_FILE, Maintenance, OmittedChange,
     OmittedContent, OmittedFile, Shard, ShardSet, ShardStats, Snapshot, StoredCommits,
 };
-pub use shard::{CommitSource, RevisionSource};
+pub use shard::{CommitSource, RevisionSource, Scratch};
 pub use ticket::{Ticket, TicketKind};

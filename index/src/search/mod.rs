@@ -27,6 +27,7 @@ mod pace;
 mod parts;
 mod past;
 mod pin;
+mod prepared;
 mod question;
 mod rank;
 mod rank_tickets;
@@ -62,6 +63,7 @@ pub use output::{Output, Ranked};
 pub use parts::SearchedPart;
 pub use past::names_past_revision;
 pub use pin::is_cursor_of;
+pub use prepared::PreparedQuery;
 pub use question::{Intent, intent};
 pub use response::{
     Alert, Chunk, Count, Counts, Decoded, EVERY_ACCOUNT, Explain, FACET_VALUES, FacetValue, Facets,

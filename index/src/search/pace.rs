@@ -26,7 +26,6 @@ impl<'a> Pace<'a> {
         Self { budget, workers: Some(workers), left: Cell::new(STEPS_PER_CHECK) }
     }
 
-    #[cfg(test)]
     pub(crate) fn alone(budget: &'a Budget) -> Self {
         Self { budget, workers: None, left: Cell::new(STEPS_PER_CHECK) }
     }

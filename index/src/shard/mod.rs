@@ -19,6 +19,7 @@ pub(crate) mod manifest;
 mod merge;
 mod own_contents;
 pub(crate) mod past;
+mod scratch;
 mod set;
 pub(crate) mod snapshot;
 
@@ -49,6 +50,7 @@ pub use self::maintain::Maintenance;
 pub use self::manifest::MANIFEST as MANIFEST_FILE;
 use self::manifest::{Manifest, RepositoryState, RevisionState, SegmentEntry, sync_folder};
 pub use self::past::{CommitSource, RevisionSource};
+pub use self::scratch::Scratch;
 pub use self::set::ShardSet;
 pub(crate) use self::set::shard_number;
 pub use self::snapshot::Snapshot;

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, RwLock};
+use uuid::Uuid;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::past::{PastRevisions, RevisionSource};
-use super::{Shard, count};
+use super::{Scratch, Shard, count};
 use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::options::ShardOptions;
@@ -81,6 +82,15 @@ impl ShardSet {
     /// Lets `rev:` name commits that are not indexed. Only the first call has an effect.
     pub fn read_revisions_from(&self, source: Box<dyn RevisionSource>) {
         let _ = self.searcher.past.source.set(source);
+    }
+
+    /// Creates an empty temporary index with the options of this set.
+    ///
+    /// # Errors
+    /// When its folder or its thread cannot be created.
+    pub fn scratch(&self) -> Result<Scratch, IndexError> {
+        let folder = self.folder.join(TEMPORARY_FOLDER).join(Uuid::new_v4().to_string());
+        Scratch::create(folder, &self.options)
     }
 
     /// Number of shards, open or not.

@@ -1,0 +1,73 @@
+//! Queries that are compiled once and tested against many small indexes.
+
+use super::budget::{Budget, Cancel};
+use super::candidates::candidates;
+use super::compile::{Compiled, compile_query};
+use super::pace::Pace;
+use super::response::{Limits, SearchError, Visible};
+use super::unindexed::may_match;
+use crate::document::{ForgeTexts, RepositoryInfo};
+use crate::query::tree::QueryOptions;
+use crate::query::{About, HistoryKind};
+use crate::shard::Snapshot;
+
+/// A compiled query. Relative dates in it count from the time of its compilation.
+pub struct PreparedQuery(Compiled);
+
+impl PreparedQuery {
+    /// Compiles a query.
+    ///
+    /// # Errors
+    /// When the query is invalid.
+    pub fn new(text: &str) -> Result<Self, SearchError> {
+        compile_query(text).map(Self)
+    }
+
+    /// The kind of documents that it searches.
+    pub fn about(&self) -> About {
+        self.0.about
+    }
+
+    /// The kind of results, if it searches the history.
+    pub fn history(&self) -> Option<HistoryKind> {
+        self.0.history
+    }
+
+    /// Its options, such as `count:`.
+    pub fn options(&self) -> &QueryOptions {
+        &self.0.options
+    }
+
+    /// Whether it is a question in plain English.
+    pub fn is_question(&self) -> bool {
+        self.0.question.is_some()
+    }
+
+    /// Whether it filters files by the author or date of their last change.
+    pub fn asks_for_changes(&self) -> bool {
+        self.0.asks_for_changes()
+    }
+
+    /// Whether it needs the symbols of files.
+    pub fn asks_for_definitions(&self) -> bool {
+        self.0.asks_for_definitions()
+    }
+
+    /// Returns false if its filters exclude the whole repository.
+    pub fn covers(&self, repository: &RepositoryInfo, texts: &ForgeTexts) -> bool {
+        may_match(&self.0, &self.0.expr, (repository, texts)) != Some(false)
+    }
+
+    /// Returns false if filters and trigrams rule out every document. It reads no content.
+    pub(crate) fn has_candidates(&self, snapshot: &Snapshot) -> Result<bool, SearchError> {
+        let budget = Budget::start(&Limits::default(), None, Cancel::default());
+        let pace = Pace::alone(&budget);
+        for loaded in &snapshot.segments {
+            let found = candidates(&self.0, snapshot, loaded, &Visible::All, &pace)?;
+            if pace.has_run_out() || !found.read_lists(&self.0)?.may.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
