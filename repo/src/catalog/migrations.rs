@@ -46,6 +46,8 @@ migrations! {
     "20261226000055_scip",
     "20261226000057_sets",
     "20261226000058_alerts",
+    "20261226000059_alert_progress",
+    "20261226000060_alert_baselines",
 }
 
 const FIRST_RELEASE: i64 = 20_261_122_000_012;

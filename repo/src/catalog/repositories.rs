@@ -7,6 +7,7 @@ use sqlx::AssertSqlSafe;
 use uuid::Uuid;
 
 use super::parts::{PartLayout, set_parts};
+use super::pushes::queue_pushes;
 use super::rows::{Record, RepositoryRow, known_state, repository_columns};
 use super::stages::{archive_condition, record_transition, staged};
 use super::text::{MAX_IDS_PER_STATEMENT, escape_like, placeholders};
@@ -450,6 +451,8 @@ impl Catalog {
             .execute(&mut *tx)
             .await
             .map_err(failed())?;
+            // A negative request stands for the indexing of a mirror without a fetch.
+            queue_pushes!(tx, id.0, request >= 0);
             if let Some(parts) = parts {
                 set_parts!(tx, id.0, parts);
             }

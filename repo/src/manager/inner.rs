@@ -49,6 +49,8 @@ pub(crate) struct Inner {
 
     /// Wakes the scheduler.
     pub(crate) scheduler: Notify,
+    /// Wakes the evaluation of alerts.
+    pub(crate) pushed: Notify,
     pub(crate) planned_jobs: QueryCache<Vec<Job>>,
     pub(crate) compared: tokio::sync::Mutex<LastComparison>,
     pub(crate) mirrors_restored: MirrorCounters,
@@ -84,6 +86,7 @@ impl Inner {
             pauses: Pauses::new(config.disk_full_pause),
             shutdown: Shutdown::default(),
             scheduler: Notify::new(),
+            pushed: Notify::new(),
             planned_jobs: QueryCache::default(),
             compared: Default::default(),
             mirrors_restored: MirrorCounters::default(),

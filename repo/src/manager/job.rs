@@ -193,6 +193,7 @@ async fn index_fetched(
     let parts = inner.parts_of(&record, outcome.part, (job.kind, &outcome.revisions));
     let facts = IndexedFacts { revisions: outcome.revisions, document_count: outcome.documents };
     inner.catalog_of(id)?.set_indexed(id, &facts, parts.as_ref(), job.request).await?;
+    inner.pushed.notify_one();
     inner.schedule_history_gaps(id);
     Ok(())
 }

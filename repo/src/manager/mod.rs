@@ -27,6 +27,7 @@ mod parts;
 mod past;
 mod pauses;
 mod polling;
+mod pushes;
 mod query_cache;
 mod reconcile;
 mod remote_access;
@@ -70,6 +71,7 @@ pub use document_source::{
     Wiki,
 };
 pub use operations::{ForgeFacts, NewUrl, Operations};
+pub use pushes::{PushReader, PushedFiles};
 pub use remote_access::{RemoteAccess, RemoteCall, RemoteObserver};
 pub use scip::CommitFiles;
 pub use types::{

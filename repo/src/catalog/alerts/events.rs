@@ -8,7 +8,7 @@ use uuid::Uuid;
 use crate::catalog::{Catalog, CatalogError, in_transaction, millis, on, time_of};
 
 /// Number of matches that an event lists. Further ones are only counted.
-const MAX_MATCHES: usize = 20;
+pub const MAX_MATCHES: usize = 20;
 /// Characters kept of a matching line or a title.
 const MAX_TEXT_CHARS: usize = 300;
 /// Number of events that are kept for each alert.

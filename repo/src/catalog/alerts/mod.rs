@@ -9,7 +9,9 @@ use uuid::Uuid;
 
 pub use self::deliveries::{Delivery, DeliveryOutcome, DeliveryState, DueDelivery};
 pub(crate) use self::events::record_alert_events;
-pub use self::events::{AlertEvent, AlertMatch, EventContent, MatchKind, NewAlertEvent};
+pub use self::events::{
+    AlertEvent, AlertMatch, EventContent, MAX_MATCHES, MatchKind, NewAlertEvent,
+};
 use super::rows::from_row;
 use super::text::{check_text, shortened};
 use super::{Catalog, CatalogError, in_transaction, millis, now, on, time_of};

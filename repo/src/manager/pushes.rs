@@ -1,0 +1,313 @@
+//! Hands out the queued pushes of the shards that this node owns, and indexes what each has changed.
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aeterna_index::{
+    CommitKey, CommitNode, CommitUpdate, ContentId, FileEntry, ForgeTexts, NoProgress,
+    RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange, Scratch,
+};
+use gix::hash::ObjectId;
+
+use super::RepoManager;
+use super::inner::Inner;
+use crate::ManagerError;
+use crate::catalog::alerts::NewAlertEvent;
+use crate::catalog::pushes::Push;
+use crate::catalog::{Fence, Record};
+use crate::git::{
+    GitError, Mirror, MirrorSource, ObjectDb, Trees, commit_log, node, object_id, read_commit,
+};
+
+/// Limits on the changes of one push that are evaluated. Bytes count the old and the new files.
+const MAX_FILES: usize = 20_000;
+const MAX_FILE_BYTES: u64 = 128 << 20;
+const MAX_COMMITS: usize = 1_000;
+const MAX_COMMIT_BYTES: usize = 16 << 20;
+/// Time for comparing the histories of two commits.
+const WALK_TIMEOUT: Duration = Duration::from_secs(30);
+
+const NO_BASE: &str =
+    "The push cannot be compared with the commit before it, so only its last commit was searched.";
+const UNREADABLE: &str =
+    "The push was not searched: it was overwritten, or its commits cannot be read.";
+
+impl RepoManager {
+    /// Waits until a job may have queued a push. Only one task may wait.
+    pub async fn pushed(&self) {
+        self.inner.pushed.notified().await;
+    }
+
+    /// Returns a fence for each shard that this node serves, or one `None` outside of a cluster.
+    pub fn fences(&self) -> Vec<Option<Fence>> {
+        self.inner.catalogs().iter().map(|catalog| catalog.fence()).collect()
+    }
+
+    /// Lists the repositories of this node that have queued pushes.
+    pub async fn repositories_with_pushes(&self) -> Result<Vec<RepositoryId>, ManagerError> {
+        let mut ids = self.inner.catalog.repositories_with_pushes().await?;
+        ids.retain(|id| self.inner.owns_repository(*id));
+        Ok(ids)
+    }
+
+    /// Removes a push from the queue and records its events, atomically and under the shard's epoch.
+    pub async fn finish_push(
+        &self,
+        push: &Push,
+        events: &[NewAlertEvent],
+    ) -> Result<(), ManagerError> {
+        Ok(self.inner.catalog_of(push.repository)?.finish_push(push, events).await?)
+    }
+
+    /// Opens the mirror for reading a push. Blocks.
+    ///
+    /// # Errors
+    /// [`ManagerError::MirrorPending`] while the mirror lacks indexed commits, as on a shard's new owner.
+    pub fn open_push(&self, record: &Record, push: &Push) -> Result<PushReader, ManagerError> {
+        let inner = Arc::clone(&self.inner);
+        let pending = || ManagerError::MirrorPending { name: record.repository.name.clone() };
+        let mirror = Mirror::open(&inner.mirror_path(push.repository))?.ok_or_else(pending)?;
+        let objects = mirror.objects(inner.config.git.delta_cache_bytes)?;
+        let stored =
+            |hex: &str| ObjectId::from_hex(hex.as_bytes()).ok().filter(|id| objects.has(id));
+        let (commit, base) = (stored(&push.commit), push.base.as_deref().map(stored));
+        let mut indexed = record.repository.revisions.iter();
+        if (commit.is_none() || base == Some(None))
+            && indexed.any(|one| stored(&one.commit).is_none())
+        {
+            return Err(pending());
+        }
+        let mut reader = PushReader {
+            inner,
+            objects,
+            // The first part of a repository evaluates the files of all parts.
+            repository: RepositoryInfo { part: None, ..record.info() },
+            texts: record.texts(),
+            push: push.clone(),
+            range: Err(UNREADABLE),
+            cut: None,
+        };
+        if let Some(commit) = commit {
+            let found = reader.with_trees(|trees| find_base(trees, push.is_new, base, commit))?;
+            if let Some((base, cut)) = found {
+                (reader.range, reader.cut) = (Ok((base, commit)), cut);
+            }
+        }
+        Ok(reader)
+    }
+}
+
+/// Returns the commit that a push is compared with, and a note if it is only a substitute. `base`
+/// is `Some(None)` if the mirror lacks the push's base.
+fn find_base(
+    trees: &mut Trees<'_, '_>,
+    is_new: bool,
+    base: Option<Option<ObjectId>>,
+    commit: ObjectId,
+) -> Result<(Option<ObjectId>, Option<&'static str>), GitError> {
+    match base {
+        None => return Ok((None, None)),
+        Some(Some(base)) if !is_new => return Ok((Some(base), None)),
+        Some(Some(other)) => {
+            let log =
+                commit_log(trees, (commit, Some(other)), (0, 0), Instant::now() + WALK_TIMEOUT)?;
+            if let Some(divergence) = log.and_then(|log| log.divergence) {
+                let fork =
+                    divergence.merge_base.and_then(|id| ObjectId::from_hex(id.as_bytes()).ok());
+                return Ok((Some(fork.unwrap_or(other)), None));
+            }
+        }
+        Some(None) => {}
+    }
+    let parent = node(trees, commit)?.and_then(|commit| commit.parents.first().copied());
+    Ok((parent, Some(NO_BASE)))
+}
+
+/// The files that a push has changed.
+#[derive(Default)]
+pub struct PushedFiles {
+    /// Added files, and the new versions of modified ones.
+    pub new: Vec<FileEntry>,
+    /// Deleted files, and the old versions of modified ones.
+    pub old: Vec<FileEntry>,
+    /// Sentence for users, if files are left out.
+    pub cut: Option<String>,
+}
+
+/// Reads one push from its mirror. All methods block.
+pub struct PushReader {
+    inner: Arc<Inner>,
+    objects: ObjectDb,
+    repository: RepositoryInfo,
+    texts: ForgeTexts,
+    push: Push,
+    /// The commits before and after the push, or the reason why they are unknown.
+    range: Result<(Option<ObjectId>, ObjectId), &'static str>,
+    cut: Option<&'static str>,
+}
+
+impl PushReader {
+    /// The commit that the push is compared with.
+    pub fn base(&self) -> Option<String> {
+        self.range.ok()?.0.map(|base| base.to_string())
+    }
+
+    pub fn is_cancelled(&self) -> bool {
+        self.inner.stopping() || !self.inner.owns_repository(self.push.repository)
+    }
+
+    /// Returns `None` for failures that another attempt would repeat.
+    fn with_trees<T>(
+        &self,
+        read: impl FnOnce(&mut Trees<'_, '_>) -> Result<T, GitError>,
+    ) -> Result<Option<T>, GitError> {
+        let (mut reader, stop) = (self.objects.reader(), || self.is_cancelled());
+        match read(&mut Trees::new(&mut reader, self.inner.config.git.max_files, &stop)) {
+            Err(error @ (GitError::Object { .. } | GitError::TooManyFiles { .. })) => {
+                tracing::warn!(repository = %self.push.repository, %error, "cannot read a push for alerts");
+                Ok(None)
+            }
+            read => read.map(Some),
+        }
+    }
+
+    pub fn files(&self) -> Result<PushedFiles, ManagerError> {
+        let unread =
+            |reason: &str| PushedFiles { cut: Some(reason.to_owned()), ..PushedFiles::default() };
+        let (base, commit) = match self.range {
+            Ok(range) => range,
+            Err(reason) => return Ok(unread(reason)),
+        };
+        let files = self.with_trees(|trees| {
+            let (old, new) = changed_files(trees, base, commit)?;
+            let files = PushedFiles { new, old, cut: self.cut.map(str::to_owned) };
+            Ok(within_limits(trees, files))
+        })?;
+        Ok(files.unwrap_or_else(|| unread(UNREADABLE)))
+    }
+
+    /// Indexes files as if the pushed revision had no others.
+    pub fn index_files(&self, files: &[FileEntry]) -> Result<Scratch, ManagerError> {
+        let (name, commit) = (self.push.revision.clone(), self.push.commit.clone());
+        let update = RepositoryUpdate {
+            repository: self.repository.clone(),
+            revisions: vec![RevisionChange::Replace { name, commit, files: files.to_vec() }],
+        };
+        let (scratch, source) = (self.inner.index.scratch()?, MirrorSource::new(&self.objects));
+        scratch.shard().apply_described(&update, Some(&self.texts), &source, &NoProgress)?;
+        Ok(scratch)
+    }
+
+    /// Indexes the commits that the revision has gained. Returns a sentence for users if some are left out.
+    pub fn index_commits(&self) -> Result<(Scratch, Option<String>), ManagerError> {
+        let (mut commits, mut has_all) = (Vec::new(), false);
+        if let Ok((base, commit)) = self.range {
+            self.with_trees(|trees| {
+                let until = Instant::now() + WALK_TIMEOUT;
+                let log = commit_log(trees, (commit, base), (0, MAX_COMMITS), until)?;
+                let Some(log) = log else { return Ok(()) };
+                let mut bytes = 0;
+                for id in
+                    log.commits.iter().filter_map(|one| ObjectId::from_hex(one.id.as_bytes()).ok())
+                {
+                    if bytes >= MAX_COMMIT_BYTES {
+                        return Ok(());
+                    }
+                    let (commit, size) = read_commit(trees, id)?;
+                    commits.push(commit);
+                    bytes += size;
+                }
+                has_all = !log.has_more;
+                Ok(())
+            })?;
+        }
+        let count = commits.len();
+        let cut = match self.range {
+            Err(reason) => Some(reason.to_owned()),
+            Ok(_) if has_all => self.cut.map(str::to_owned),
+            Ok(_) => Some(format!("Only the newest {count} commits of the push were searched.")),
+        };
+        // The index only needs the tip to reach every commit, so they are linked in a row.
+        let graph = commits.iter().zip(1..).map(|(commit, next)| CommitNode {
+            key: CommitKey::new(commit.id.as_bytes(), commit.committed),
+            parents: Vec::from_iter(((next as usize) < count).then_some(next)),
+        });
+        let tip = (self.push.commit.clone(), (count > 0).then_some(0));
+        let update = CommitUpdate {
+            repository: self.repository.clone(),
+            tips: BTreeMap::from([(self.push.revision.clone(), tip)]),
+            graph: graph.collect(),
+            keep: false,
+            commits,
+            limit: MAX_COMMITS as u64,
+            cut: None,
+        };
+        let scratch = self.index_files(&[])?;
+        scratch.shard().apply_commits(&update)?;
+        Ok((scratch, cut))
+    }
+}
+
+/// Returns the files that only `base` has, and those that only `commit` has.
+fn changed_files(
+    trees: &mut Trees<'_, '_>,
+    base: Option<ObjectId>,
+    commit: ObjectId,
+) -> Result<(Vec<FileEntry>, Vec<FileEntry>), GitError> {
+    let Some(base) = base else { return Ok((Vec::new(), trees.list(&commit)?.files)) };
+    // The removed files of a difference lack their attributes, so both directions are read.
+    if let Some(forward) = trees.diff(&base, &commit)?
+        && let Some(backward) = trees.diff(&commit, &base)?
+    {
+        return Ok((backward.added, forward.added));
+    }
+    let (old, new) = (trees.list(&base)?.files, trees.list(&commit)?.files);
+    let only_in = |files: &[FileEntry], others: &[FileEntry]| {
+        let others: HashSet<_> = others.iter().map(|file| (&file.path, file.content)).collect();
+        let files = files.iter().filter(|file| !others.contains(&(&file.path, file.content)));
+        files.cloned().collect()
+    };
+    Ok((only_in(&old, &new), only_in(&new, &old)))
+}
+
+/// Leaves out files until the push is within its limits. Both versions of a file stay together,
+/// since the lines of the old one would otherwise count as new.
+fn within_limits(trees: &mut Trees<'_, '_>, mut files: PushedFiles) -> PushedFiles {
+    let mut size_of =
+        |file: &FileEntry| object_id(&file.content).and_then(|id| trees.size(&id)).unwrap_or(0);
+    if files.old.len().max(files.new.len()) <= MAX_FILES
+        && files.old.iter().chain(&files.new).map(&mut size_of).fold(0, u64::saturating_add)
+            <= MAX_FILE_BYTES
+    {
+        return files;
+    }
+    let changed = files.new.len();
+    let contents =
+        |files: &[FileEntry]| files.iter().map(|file| file.content).collect::<HashSet<ContentId>>();
+    let (old_contents, new_contents) = (contents(&files.old), contents(&files.new));
+    // Renamed files are left out first.
+    files.new.retain(|file| !old_contents.contains(&file.content));
+    files.old.retain(|file| !new_contents.contains(&file.content));
+    let old = std::mem::take(&mut files.old).into_iter();
+    let mut old: BTreeMap<Vec<u8>, FileEntry> = old.map(|file| (file.path.clone(), file)).collect();
+    let mut room = MAX_FILE_BYTES;
+    let mut fits = |bytes: u64| room.checked_sub(bytes).map(|left| room = left).is_some();
+    let candidates = files.new.len();
+    files.new.sort_unstable_by(|a, b| a.path.cmp(&b.path));
+    for file in std::mem::take(&mut files.new).into_iter().take(MAX_FILES) {
+        let former = old.remove(&file.path);
+        if fits(size_of(&file).saturating_add(former.as_ref().map_or(0, &mut size_of))) {
+            files.new.push(file);
+            files.old.extend(former);
+        }
+    }
+    files.old.extend(old.into_values().take(MAX_FILES).filter(|file| fits(size_of(file))));
+    if files.new.len() < candidates {
+        let searched = files.new.len();
+        files.cut = Some(format!(
+            "The push is too large: only {searched} of its {changed} changed files were searched."
+        ));
+    }
+    files
+}
