@@ -13,6 +13,7 @@ mod certificates;
 mod cli;
 mod cluster;
 mod config;
+mod evaluation;
 mod files;
 mod first_pages;
 mod forges;

@@ -257,6 +257,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     let state = Arc::new(state);
     issues.set(&state.forges);
     let approving = tokio::spawn(approvals::follow(Arc::clone(&state)));
+    let evaluating = tokio::spawn(crate::evaluation::run(Arc::clone(&state)));
     let following_forges = tokio::spawn(Arc::clone(&state.forges).run());
     let delivering = tokio::spawn(Arc::clone(&state.alerts).run());
     // The API must answer before the server file exists, as clients read the address there.
@@ -285,6 +286,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     expiring.abort();
     keeping.abort();
     approving.abort();
+    evaluating.abort();
     following_forges.abort();
     delivering.abort();
     drop(server_file);

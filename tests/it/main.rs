@@ -6,6 +6,7 @@ mod harness;
 mod access;
 mod accounts;
 mod alerts;
+mod alert_evaluation;
 mod archive;
 mod audit;
 mod backups;

@@ -46,6 +46,11 @@ impl<K: Eq + Hash, V: Clone> CredentialCache<K, V> {
         self.get_within(key, GRACE)
     }
 
+    /// Returns a record that was kept within [`GRACE`], for other purposes than signing in.
+    pub fn recent(&self, key: &K) -> Option<V> {
+        self.get_within(key, GRACE)
+    }
+
     fn get_within(&self, key: &K, longest: Duration) -> Option<V> {
         let all = self.0.lock();
         all.get(key).filter(|(_, at)| at.elapsed() < longest).map(|(value, _)| value.clone())

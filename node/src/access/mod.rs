@@ -5,6 +5,7 @@
 
 mod accounts;
 mod administrator;
+mod alert_owners;
 mod credential_cache;
 mod documents;
 pub mod identities;
@@ -33,6 +34,7 @@ use aeterna_repo::collection::{ACCOUNTS, ISSUES, collection};
 use time::OffsetDateTime;
 
 use self::accounts::VisibleAccounts;
+pub use self::alert_owners::{Permission, PermissionsUnavailable};
 use self::credential_cache::CredentialCache;
 use self::limits::Limits;
 pub use self::limits::{Exceeded, InProgress};
@@ -65,6 +67,8 @@ struct Control {
     limits: Limits,
     /// Callers of browser sessions, by the hash of their cookie.
     sessions: CredentialCache<Digest, Caller>,
+    /// Sign-ins at the identity provider that this node has recorded, by tenant and principal.
+    people: Arc<CredentialCache<(String, String), Caller>>,
     /// Days to keep audit records; 0 keeps them forever.
     audit_days: u64,
 }

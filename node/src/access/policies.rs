@@ -111,7 +111,7 @@ impl Policies {
         }
     }
 
-    async fn refresh(&self, catalog: &Catalog) -> Result<(), LoadError> {
+    pub(super) async fn refresh(&self, catalog: &Catalog) -> Result<(), LoadError> {
         let _alone = self.refreshing.lock().await;
         let mut wanted = None;
         if let Some(version) = self.version() {

@@ -26,6 +26,15 @@ impl ForgeReaders {
         self.0.read().now.clone()
     }
 
+    /// Returns whether nobody finds a repository while some forge's permissions are outdated.
+    pub fn is_outdated(&self, id: RepositoryId) -> bool {
+        let known = self.0.read();
+        let Some(readers) = &known.now else { return false };
+        let has_none = |id: &RepositoryId| readers.of.get(id).is_some_and(|names| names.is_empty());
+        known.version.is_some_and(|version| version.outdated > 0)
+            && (has_none(&id) || readers.issues.get(&id).is_some_and(has_none))
+    }
+
     /// Reads the permissions again if their version has changed. After an error, the old ones
     /// remain.
     pub async fn refresh(&self, catalog: &Catalog) -> Result<(), CatalogError> {

@@ -45,6 +45,10 @@ impl Access {
             tracing::error!(%error, "cannot begin a session");
             SignInFailure::Unavailable
         })?;
+        if session.caller.sign_in == SignIn::OpenId {
+            let recorded = self.manager.catalog().record_sign_in(&session.caller).await;
+            recorded.map_err(|error| unavailable(&error))?;
+        }
         let stored = self.manager.catalog().insert_session(hash, session).await;
         stored.map_err(|error| unavailable(&error))?;
         Ok(cookie)
@@ -89,7 +93,7 @@ impl Access {
 }
 
 impl Control {
-    fn administrator(&self) -> Option<Digest> {
+    pub(super) fn administrator(&self) -> Option<Digest> {
         self.methods.administrator.as_ref()?.token().map(|token| token.fingerprint())
     }
 

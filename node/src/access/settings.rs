@@ -77,6 +77,7 @@ impl Access {
             visible_accounts: VisibleAccounts::default(),
             limits: Limits::new(config),
             sessions: CredentialCache::default(),
+            people: Arc::default(),
             audit_days: config.audit_days,
         };
         Ok(Arc::new(Self { manager, control: Some(control) }))

@@ -136,7 +136,9 @@ impl Access {
                 if let Some(key) = token.strip_prefix(SESSION_PREFIX) {
                     return self.session(Some(key), request_id).await;
                 }
-                control.methods.sign_in(self.manager.catalog(), token).await?
+                let caller = control.methods.sign_in(self.manager.catalog(), token).await?;
+                self.note_sign_in(control, &caller);
+                caller
             }
         };
         Ok(Arc::new(caller.in_request(request_id)))

@@ -13,6 +13,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
 use super::deliveries::DeliveryMetrics;
+use super::evaluation::EvaluationMetrics;
 
 /// In seconds. Searches take from less than a millisecond to their deadline.
 const SEARCH_BUCKETS: [f64; 14] =
@@ -107,6 +108,7 @@ pub struct RepositoryGauges {
 pub struct Metrics {
     registry: Registry,
     pub deliveries: DeliveryMetrics,
+    pub evaluation: EvaluationMetrics,
     usage: Family<UsageLabels, Counter>,
     requests: Family<RequestLabels, Counter>,
     request_duration: Family<RouteLabels, Histogram>,
@@ -153,6 +155,7 @@ impl Metrics {
         let mut metrics = Self {
             registry: Registry::default(),
             deliveries: DeliveryMetrics::default(),
+            evaluation: EvaluationMetrics::default(),
             usage: Family::default(),
             requests: Family::default(),
             request_duration: Family::new_with_constructor(search_histogram),
@@ -187,6 +190,7 @@ impl Metrics {
         metrics.register_events();
         metrics.register_gauges();
         metrics.deliveries.register(&mut metrics.registry);
+        metrics.evaluation.register(&mut metrics.registry);
         register(&mut metrics.registry);
         metrics
     }

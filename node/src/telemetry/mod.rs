@@ -1,6 +1,7 @@
 //! Logs, metrics and traces.
 
 mod deliveries;
+mod evaluation;
 mod metrics;
 mod otel;
 pub mod request;

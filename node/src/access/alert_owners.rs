@@ -1,0 +1,201 @@
+//! Permissions of the owners of alerts, who send no request when their alerts are evaluated.
+//!
+//! Unlike a search, which goes on with what it knew last, every check here reads the catalog and
+//! fails if that does not answer.
+
+use std::time::Instant;
+
+use aeterna_access::audit::Digest;
+use aeterna_access::policy::{RepositoryAttributes, Resource};
+use aeterna_access::{Action, Caller, SignIn};
+use aeterna_index::RepositoryId;
+use aeterna_repo::Repository;
+use aeterna_repo::catalog::CatalogError;
+use aeterna_repo::collection::{is_of_issues, tenant_of};
+use serde::{Deserialize, Serialize};
+use time::{Duration, OffsetDateTime};
+
+use super::policies::LoadError;
+use super::readers::may_find;
+use super::{Access, Control, attributes_of};
+
+/// Identity providers do not report removed accounts, so alerts end this long after a sign-in.
+const SIGN_IN_LIFETIME: Duration = Duration::days(30);
+
+const TOKEN_ENDED: &str = "the token that created the alert was revoked or has expired";
+const ADMINISTRATOR_REPLACED: &str = "the administrator token that created the alert was replaced";
+const SIGN_IN_EXPIRED: &str = "the alert's owner has not signed in for 30 days";
+const SIGN_IN_UNKNOWN: &str = "the server no longer accepts the sign-in that created the alert";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Permission {
+    Granted,
+    Denied,
+    /// The alert must end, for this reason.
+    OwnerGone(&'static str),
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum PermissionsUnavailable {
+    #[error("cannot read the permissions: {0}")]
+    Catalog(#[from] CatalogError),
+    #[error("the repository's forge has not reported its readers for too long")]
+    Outdated,
+}
+
+/// The sign-in that created an alert. It holds no secret.
+#[derive(Serialize, Deserialize)]
+struct Credential {
+    caller: Caller,
+    /// Fingerprint of the administrator token, if that was used.
+    administrator: Option<Digest>,
+    #[serde(with = "time::serde::timestamp")]
+    created_at: OffsetDateTime,
+}
+
+impl Access {
+    /// Returns the text that an alert stores about its owner.
+    pub fn alert_credential(&self, caller: &Caller) -> String {
+        let control =
+            self.control.as_ref().filter(|_| caller.sign_in == SignIn::AdministratorToken);
+        let credential = Credential {
+            caller: caller.clone().in_request(""),
+            administrator: control.and_then(Control::administrator),
+            created_at: OffsetDateTime::now_utc(),
+        };
+        // All keys are text, so writing it as JSON cannot fail.
+        serde_json::to_string(&credential).unwrap_or_default()
+    }
+
+    /// Returns an alert's owner with their current roles and groups, or the reason why the alert
+    /// must end.
+    pub async fn alert_owner(
+        &self,
+        credential: &str,
+    ) -> Result<Result<Caller, &'static str>, PermissionsUnavailable> {
+        let Ok(Credential { caller, administrator, created_at }) = serde_json::from_str(credential)
+        else {
+            return Ok(Err(SIGN_IN_UNKNOWN));
+        };
+        let Some(control) = &self.control else { return Ok(Ok(caller)) };
+        let (catalog, now) = (self.manager.catalog(), OffsetDateTime::now_utc());
+        Ok(match caller.sign_in {
+            SignIn::Token(id) => {
+                let is_valid = catalog.token(id).await?.is_some_and(|token| token.is_valid(now));
+                is_valid.then_some(caller).ok_or(TOKEN_ENDED)
+            }
+            SignIn::AdministratorToken => {
+                let is_same = administrator.is_some() && administrator == control.administrator();
+                is_same.then_some(caller).ok_or(ADMINISTRATOR_REPLACED)
+            }
+            SignIn::OpenId if control.methods.provider.is_some() => {
+                let last = catalog.last_sign_in(&caller.tenant, &caller.principal).await?;
+                let (caller, at) = last.unwrap_or((caller, created_at));
+                (now - at < SIGN_IN_LIFETIME).then_some(caller).ok_or(SIGN_IN_EXPIRED)
+            }
+            SignIn::OpenId | SignIn::Local | SignIn::Node => Err(SIGN_IN_UNKNOWN),
+        })
+    }
+
+    /// Decides whether the owner of an alert may see a repository now. It works on every node.
+    pub async fn alert_may_see(
+        &self,
+        credential: &str,
+        repository: RepositoryId,
+    ) -> Result<Permission, PermissionsUnavailable> {
+        let owner = match self.alert_owner(credential).await? {
+            Ok(owner) => owner,
+            Err(reason) => return Ok(Permission::OwnerGone(reason)),
+        };
+        Ok(match self.with_current_permissions(repository).await? {
+            Some(repository) if self.owner_finds(&owner, &repository)? => Permission::Granted,
+            _ => Permission::Denied,
+        })
+    }
+
+    /// Decides whether a caller may see a repository now. It works on every node.
+    pub async fn may_see(
+        &self,
+        caller: &Caller,
+        repository: RepositoryId,
+    ) -> Result<bool, PermissionsUnavailable> {
+        let repository = self.with_current_permissions(repository).await?;
+        Ok(repository.is_some_and(|repository| self.finds(caller, &repository)))
+    }
+
+    /// Reloads the permissions if they have changed, and returns a repository unless it was removed.
+    pub async fn with_current_permissions(
+        &self,
+        id: RepositoryId,
+    ) -> Result<Option<Repository>, PermissionsUnavailable> {
+        let catalog = self.manager.catalog();
+        let record = catalog.record(id).await?.filter(|record| !record.removed);
+        if let Some(control) = &self.control {
+            // After other errors, the former policies stay in force, and `follow` logs the error.
+            if control.policies.version().is_some()
+                && let Err(LoadError::Catalog(error)) = control.policies.refresh(catalog).await
+            {
+                return Err(error.into());
+            }
+            control.readers.refresh(catalog).await?;
+        }
+        Ok(record.map(|record| record.repository))
+    }
+
+    /// Decides about a repository from [`Self::with_current_permissions`]. It fails while the
+    /// repository is hidden from everyone because its forge does not answer.
+    pub fn owner_finds(
+        &self,
+        owner: &Caller,
+        repository: &Repository,
+    ) -> Result<bool, PermissionsUnavailable> {
+        if self.finds(owner, repository) {
+            return Ok(true);
+        }
+        match self.control_of(owner) {
+            Some(control) if control.readers.is_outdated(repository.id) => {
+                Err(PermissionsUnavailable::Outdated)
+            }
+            _ => Ok(false),
+        }
+    }
+
+    fn finds(&self, caller: &Caller, repository: &Repository) -> bool {
+        let tenant = tenant_of(&repository.tenant);
+        if tenant != caller.tenant {
+            return false;
+        }
+        let Some(control) = self.control_of(caller) else { return true };
+        let readers = control.readers.now();
+        let mut attributes = RepositoryAttributes { tenant, ..attributes_of(repository) };
+        if is_of_issues(&repository.tenant) {
+            let Some(readers) = readers.as_deref() else { return false };
+            let Some(code) = readers.issues.get(&repository.id) else { return false };
+            attributes.id = code.0;
+            attributes.default_branch =
+                readers.default_branches.get(code).map_or("", String::as_str);
+        }
+        may_find(readers.as_deref(), caller, repository.id)
+            && self.allows(caller, Action::SearchRepository, &Resource::Repository(attributes))
+    }
+
+    /// Stores the roles and groups in a token of the identity provider, unless this node has stored
+    /// the same ones recently. The request does not wait for the write.
+    pub(super) fn note_sign_in(&self, control: &Control, caller: &Caller) {
+        let person = (caller.tenant.clone(), caller.principal.clone());
+        if caller.sign_in != SignIn::OpenId
+            || control.people.recent(&person).as_ref() == Some(caller)
+        {
+            return;
+        }
+        control.people.keep(person.clone(), caller.clone(), Instant::now());
+        let (catalog, people) = (self.manager.catalog().clone(), control.people.clone());
+        let caller = caller.clone();
+        tokio::spawn(async move {
+            if let Err(error) = catalog.record_sign_in(&caller).await {
+                tracing::warn!(%error, "cannot record a sign-in for alerts; the next request tries again");
+                people.forget(&person);
+            }
+        });
+    }
+}
