@@ -33,7 +33,7 @@ pub(super) fn init_bare(git_dir: &Path) -> Result<()> {
     Ok(())
 }
 
-fn commit_on_head(git_dir: &Path, message: &str) -> Result<FastImport> {
+pub(super) fn commit_on_head(git_dir: &Path, message: &str) -> Result<FastImport> {
     let branch = git(git_dir, &["symbolic-ref", "HEAD"])?.trim().to_owned();
     let mut import = FastImport::start(git_dir)?;
     import.commit(&branch, message, true)?;

@@ -2,6 +2,7 @@
 
 mod access;
 mod agents;
+mod alerts;
 mod catalog;
 pub(crate) mod cluster;
 mod collector;
@@ -75,6 +76,8 @@ enum Instead {
     Access,
     /// Calls and characters that coding agents need with the MCP tools and with `git grep`
     Agents(agents::Options),
+    /// Time from a push until it is searchable and until its event, with up to 1,000 alerts
+    Alerts(alerts::Options),
     /// The database with a million repositories
     Catalog,
     /// Definitions in given repositories that Universal Ctags finds and Aeterna does not
@@ -174,6 +177,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         Some(Instead::Catalog) => catalog::run(),
         Some(Instead::Access) => access::run(),
         Some(Instead::Agents(options)) => agents::run(options),
+        Some(Instead::Alerts(options)) => alerts::run(options),
         Some(Instead::Definitions(options)) => definitions::run(options),
         Some(Instead::Forge(options)) => forge::run(options),
         Some(Instead::History(options)) => history::run(options),
