@@ -5,8 +5,8 @@ mod harness;
 
 mod access;
 mod accounts;
-mod alerts;
 mod alert_evaluation;
+mod alerts;
 mod archive;
 mod audit;
 mod backups;
