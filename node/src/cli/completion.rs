@@ -51,11 +51,12 @@ pub fn answer() -> bool {
     program.try_complete(std::env::args_os(), folder.as_deref()).unwrap_or(true)
 }
 
-/// Adds completion to the arguments that name a repository or a node.
+/// Adds completion to the arguments that name a repository, a node or a saved search.
 fn with_names(command: Command) -> Command {
     let command = command.mut_args(|argument| match argument.get_id().as_str() {
         "repository" | "repo" => argument.add(ArgValueCompleter::new(repositories)),
         "node" | "to" | "lost" => argument.add(ArgValueCompleter::new(nodes)),
+        "saved" => argument.add(ArgValueCompleter::new(saved_searches)),
         _ => argument,
     });
     command.mut_subcommands(with_names)
@@ -68,6 +69,10 @@ fn repositories(typed: &OsStr) -> Vec<CompletionCandidate> {
         query.push(("name", &typed));
     }
     candidates(&typed, fetch_names(&["repos"], &query, "repositories"))
+}
+
+fn saved_searches(typed: &OsStr) -> Vec<CompletionCandidate> {
+    candidates(&typed.to_string_lossy(), fetch_names(&["saved-searches"], &[], "searches"))
 }
 
 fn nodes(typed: &OsStr) -> Vec<CompletionCandidate> {
@@ -90,7 +95,11 @@ fn fetch_names(path: &[&str], query: &[(&str, &str)], list: &str) -> Vec<String>
     runtime.shutdown_background();
     let answer = answer.ok().flatten().unwrap_or_default();
     let entries = answer[list].as_array().into_iter().flatten();
-    entries.filter_map(|entry| entry["name"].as_str()).map(str::to_owned).collect()
+    // A shared item may need its owner in front of its name.
+    entries
+        .filter_map(|entry| entry["reference"].as_str().or(entry["name"].as_str()))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Does not renew an expired sign-in: a renewal that the timeout interrupts would end the sign-in.

@@ -12,6 +12,7 @@ use super::AppState;
 use super::answer::Collected;
 use super::search::of_one_kind;
 use crate::api::search::{Alert, Corrected, SearchAnswer, SearchResult, Span};
+use crate::saved::NO_DEFAULT;
 
 /// Time limit for all searches that advice needs.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
@@ -113,6 +114,7 @@ impl Advisor<'_> {
                     written.to_owned()
                 }
             };
+            let query = format!("{NO_DEFAULT}{query}");
             let Some((results, response)) = self.search(&query, 1, false) else { return };
             if !results.is_empty() || !is_certain(&response) {
                 continue;
@@ -172,7 +174,7 @@ impl Advisor<'_> {
 
     /// Returns names taken from the repositories that the caller may find.
     fn repositories(&self, names: impl Fn(SearchResult) -> Vec<String>) -> Vec<String> {
-        let found = self.search("type:repo", MAX_NAMES, false);
+        let found = self.search(&format!("{NO_DEFAULT}type:repo"), MAX_NAMES, false);
         let results = found.map(|(results, _)| results).unwrap_or_default();
         let mut names: Vec<String> = results.into_iter().flat_map(names).collect();
         names.sort_unstable();

@@ -7,6 +7,7 @@ use super::api::{Api, Failure};
 use super::gaps::note_replaced;
 use super::query::{is_malformed, refuse_count};
 use super::results::{Content, Page, sample};
+use crate::api::saved::DEFAULT_SET;
 use crate::api::search::Alert;
 
 /// Suggested queries that are run for one call.
@@ -51,6 +52,8 @@ fn corrections(page: &Page) -> Vec<(String, String)> {
     let corrected = corrected.map(|corrected| (corrected.query.clone(), generic(&corrected.query)));
     // `rm NOT rf` finds much, and is seldom what `rm -rf` meant.
     let alerts = page.found.alerts.iter().filter(|alert| !is(alert, AlertCode::LooksLikeOption));
+    // Leaving the default set is a choice, and not a correction.
+    let alerts = alerts.filter(|alert| alert.code != DEFAULT_SET);
     let rewritten = alerts.filter_map(|alert| {
         let query = alert.rewrite.clone()?;
         let note = match alert.code == MATCHES_NOTHING {

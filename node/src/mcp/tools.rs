@@ -97,7 +97,7 @@ pub const TOOLS: [ToolSpec; 5] = [
                 `owner/name:path` (only `path` if the query has `repo:owner/name`), best files first, generated files last; `in NAME FIRST-LAST` is the enclosing function. \
                 Words are case-insensitive substrings, all in one file; if lines have them as a phrase, only those are \
                 shown (`a AND b` avoids that). Also: `\"exact phrase\"`, `/regex/` (`/` inside needs no escape), \
-                `-excluded`, `a OR b`, `(…)`. Filters: `repo:` (`owner/name` or any part of a name), \
+                `-excluded`, `a OR b`, `(…)`. Filters: `repo:` (`owner/name` or any part of a name), `set:NAME`, \
                 `path:src/**/*.rs`, `lang:go`, `case:yes`, `type:path` (match file names), `type:issue`, `rev:` (any commit or date; default: indexed branches and tags). \
                 History, newest first: `type:diff` (`added:`, `removed:`), `type:commit`, with `author:`, `after:`. A question in English gets the five best passages, marked `(related, not exact)`, as do words that match little; \
                 `patterntype:question` lists more, `patterntype:exact` none. Unmarked results are exact. A query without results \

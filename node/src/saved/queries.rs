@@ -18,6 +18,7 @@ use axum::http::StatusCode;
 use super::defaults::DefaultSet;
 use super::definition::filter_of;
 use super::items::{candidates, choose};
+use crate::api::saved::DEFAULT_SET;
 use crate::api::search::Span;
 use crate::http::AppState;
 use crate::http::problem::Problem;
@@ -116,7 +117,7 @@ pub fn default_alert(state: &AppState, caller: &Caller, query: &str) -> Option<A
     let name = &default.full_name;
     Some(match choose(SavedKind::Set, caller, name, &default.items) {
         Ok(_) => Alert {
-            code: "default-set".to_owned(),
+            code: DEFAULT_SET.to_owned(),
             message: format!(
                 "only your default set `{name}` was searched; `set:global` searches all repositories"
             ),
