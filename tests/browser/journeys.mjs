@@ -282,6 +282,26 @@ const journeys = {
     await page.waitForSelector('.who:has-text("ann")');
   },
 
+  /** Creates a set, saves a search in it with the keyboard, and finds that search by its name. */
+  async saved(page) {
+    await page.goto(`${url}/sets/new`);
+    await page.fill('#name', 'stores');
+    await page.fill('#repositories', 'owner/sh*');
+    await page.press('#name', 'Enter');
+    await page.waitForSelector('code:has-text("set:stores")');
+    await page.goto(`${url}/search?q=set:stores+needle`);
+    await page.click('.tools a:has-text("Save")');
+    await page.waitForFunction(() => document.activeElement?.id === 'name');
+    await page.keyboard.type('sewing');
+    await page.keyboard.press('Enter');
+    await page.waitForURL('**/saved');
+    await openSearch(page);
+    await page.keyboard.type('sew', TYPING);
+    await page.click('#suggestions li:has-text("sewing")');
+    await page.waitForSelector('.hit');
+    assert.equal(await page.inputValue('#q'), 'set:stores needle');
+  },
+
   /** No page has barriers that axe finds, in either colour scheme, or is wider than a phone. */
   async barriers(page) {
     const found = [];

@@ -19,7 +19,7 @@ const POLICY: &str = "forbid (principal, action, resource is CodeSearch::Reposit
     when { resource.owner == \"secret\" } unless { principal.name == \"ina\" };";
 
 /// Searches. Only the hidden repository contains `qzxvv`, and `/qzx.*wvk/` needs some of its trigrams.
-const QUERIES: [&str; 13] = [
+const QUERIES: [&str; 14] = [
     "needle",
     "bulk",
     "needle count:all",
@@ -31,6 +31,7 @@ const QUERIES: [&str; 13] = [
     "type:repo plans",
     "type:any needle",
     "repo:secret/plans needle",
+    "set:mixed needle",
     "rev:falcon needle",
     "lang:go needle",
 ];
@@ -85,6 +86,7 @@ const ASKED: &[(&str, &str, &str, &str)] = &[
     ("GET", "/api/v1/references", "?repo={id}&path=b.go&line=1&column=6", ""),
     ("GET", "/api/v1/references", "?repo=open/v0&path=src/a.rs&line=1&column=4", ""),
     ("GET", "/api/v1/implementations", "?repo={id}&path=b.go&line=1&column=6", ""),
+    ("GET", "/api/v1/sets", "", ""),
     ("GET", "/api/v1/requests", "", ""),
     ("GET", "/api/v1/usage", "?repository={id}", ""),
     ("GET", "/api/v1/connections", "", ""),
@@ -165,6 +167,19 @@ const OTHERS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "they store texts of the caller, and look up no repository",
+        &[
+            "GET /api/v1/sets/{name}",
+            "PUT /api/v1/sets/{name}",
+            "DELETE /api/v1/sets/{name}",
+            "PUT /api/v1/default-set",
+            "GET /api/v1/saved-searches",
+            "GET /api/v1/saved-searches/{name}",
+            "PUT /api/v1/saved-searches/{name}",
+            "DELETE /api/v1/saved-searches/{name}",
+        ],
+    ),
+    (
         "of the server and the caller alone",
         &[
             "GET /livez",
@@ -202,6 +217,8 @@ impl World {
         let settings = [&["git.allow_local_paths=true"], settings].concat();
         let guarded = Guarded::start_with(&settings);
         guarded.with_policy(POLICY);
+        let set = ["set", "save", "mixed", "secret/plans", "open/v0", "--share-everyone"];
+        succeeded(&guarded.cli(ADMINISTRATOR, &set));
         let [ann, lea] = [("ann", "developer"), ("lea", "lead")]
             .map(|(name, role)| guarded.token("default", name, role));
         let file = |number| {

@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};
-use crate::harness::{Git, Reply, Request, Server, escape};
+use crate::harness::{Cluster, Database, Git, POSTGRES, Reply, Request, Server, Way, escape};
+use crate::mcp::Agent;
 
 const NAMES: [&str; 3] = ["api", "secret", "web"];
 
@@ -140,6 +141,11 @@ fn apply_the_default(server: &Server) {
         assert_eq!(alert(&reply.json(), "default-set"), None);
     }
     assert!(server.post("/api/search", &json!({"Q": "needle"})).text().contains("owner/api"));
+    let agent = Agent::over_http(server, None);
+    let told = agent.call("search", &json!({"query": "needle"})).unwrap();
+    assert!(told.contains("default set") && !told.contains("owner/api"), "{told}");
+    let told = agent.call("search", &json!({"query": "set:rest needle"})).unwrap();
+    assert!(told.contains("owner/api") && !told.contains("owner/web"), "{told}");
     succeed(server, &["set", "delete", "mine"]);
     let reply = server.search("needle", "");
     assert_eq!(members(&reply, "results"), "api secret web");
@@ -272,4 +278,32 @@ fn sets_reveal_and_grant_nothing() {
     for text in ["ManageSets", "@ann/closed", "ManageSavedSearches"] {
         assert!(audit.contains(text), "{text}: {audit}");
     }
+}
+
+#[test]
+fn all_nodes_of_a_cluster_know_a_set() {
+    let [.., address, _] = crate::harness::server(POSTGRES);
+    let (database, way) = (Database::new(), Way::to(address.parse().unwrap()));
+    let cluster = Cluster::start(2, &[&format!("database_url={}", database.behind(&way))]);
+    cluster.settled(0, 2);
+    let gits = repositories();
+    for git in &gits {
+        cluster.add(0, &git.url());
+    }
+    let succeed = |arguments: &[&str]| {
+        let ran = cluster.cli(0, arguments);
+        assert_eq!(ran.code, 0, "{ran:?}");
+    };
+    let found = |query: &str| members(&cluster.search(1, query, ""), "results");
+    for (second, expected) in [("owner/web", "api web"), ("owner/secret", "api secret")] {
+        succeed(&["set", "save", "two", "owner/api", second]);
+        assert_eq!(found("set:two needle"), expected);
+    }
+    succeed(&["set", "list"]);
+    succeed(&["set", "default", "two"]);
+    cluster.wait_until("the default applies", || found("needle") == "api secret");
+    // Searches go on without the catalog, and a set is never taken for all repositories.
+    way.cut();
+    assert_eq!(found("needle"), "api secret");
+    assert_eq!(cluster.search(1, "set:two needle", "").status, 503);
 }

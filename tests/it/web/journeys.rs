@@ -85,6 +85,14 @@ fn results_appear_while_typing_below_a_path() {
 }
 
 #[test]
+fn a_search_in_a_set_is_saved_in_a_browser() {
+    let (git, server) = (shop(), Server::start());
+    server.add_whole(&git.url());
+    travel("saved", &server, &[]);
+    travel("barriers", &server, &["/saved", "/sets", "/sets/edit?name=stores"]);
+}
+
+#[test]
 fn a_request_is_approved_in_a_browser() {
     let (git, guarded) = (shop(), Guarded::start());
     let ann = guarded.token("ann", "developer");
