@@ -5,7 +5,7 @@ mod build;
 pub(crate) mod repositories;
 mod traffic;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use serde_json::json;
@@ -16,7 +16,7 @@ use crate::bench::cluster::world::{Backing, Size, World};
 use crate::bench::http::Client;
 use crate::{children, paths};
 
-const LAST_RELEASE: &str = "d2f86e0";
+const LAST_RELEASE: &str = "3f5d5b6";
 /// Gives every node some shards, and copies of other nodes' shards.
 const SIZE: Size = Size { nodes: 3, shards: 12, replicas: 2 };
 
@@ -25,6 +25,12 @@ pub(crate) struct Options {
     /// The release to upgrade from
     #[arg(long, value_name = "COMMIT", default_value = LAST_RELEASE)]
     from: String,
+    /// The `aeterna` to upgrade from, instead of building that release
+    #[arg(long, value_name = "FILE", conflicts_with = "from")]
+    old: Option<PathBuf>,
+    /// The `aeterna` to upgrade to, instead of building this source tree
+    #[arg(long, value_name = "FILE")]
+    new: Option<PathBuf>,
 }
 
 struct Programs<'a> {
@@ -46,8 +52,14 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
     let section = children::section("building");
     let folder = build::folder(&root)?;
-    let old = build::program_of(&root, &folder, &options.from)?;
-    let new = crate::build::aeterna(&root)?;
+    let old = match &options.old {
+        Some(program) => std::path::absolute(program)?,
+        None => build::program_of(&root, &folder, &options.from)?,
+    };
+    let new = match &options.new {
+        Some(program) => std::path::absolute(program)?,
+        None => crate::build::aeterna(&root)?,
+    };
     section.done();
     let section = children::section("a cluster of the last release");
     let world = World::start(&old, &folder.join("cluster"), Backing::servers()?, SIZE)?;
