@@ -50,7 +50,8 @@ pub use budget::Cancel;
 #[cfg(test)]
 pub use compile::Linguist;
 pub use compile::{
-    EachKind, about, conditions, depends_on_time, history_kind, meant, of_each_kind, together,
+    EachKind, Linguist, about, conditions, depends_on_time, history_kind, meant, of_each_kind,
+    together,
 };
 pub use cursor::{cursor_at, place_of, states_of};
 pub(crate) use execute::Searcher;
