@@ -47,8 +47,6 @@ mod wording;
 mod workers;
 
 pub use budget::Cancel;
-#[cfg(test)]
-pub use compile::Linguist;
 pub use compile::{
     EachKind, Linguist, about, conditions, depends_on_time, history_kind, meant, of_each_kind,
     together,
