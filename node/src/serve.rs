@@ -259,7 +259,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     let approving = tokio::spawn(approvals::follow(Arc::clone(&state)));
     let evaluating = tokio::spawn(crate::evaluation::run(Arc::clone(&state)));
     let following_forges = tokio::spawn(Arc::clone(&state.forges).run());
-    let delivering = tokio::spawn(Arc::clone(&state.alerts).run());
+    let delivering = tokio::spawn(Arc::clone(&state.alerts).run(stop.asked.clone()));
     // The API must answer before the server file exists, as clients read the address there.
     let router = ports.serve(&state);
     let server_file = match ServerFile::write(&data, &ports.facts(cluster.as_deref())) {

@@ -19,6 +19,7 @@ use std::time::Duration;
 use aeterna_repo::RepoManager;
 use aeterna_repo::catalog::alerts::Alert;
 use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 pub use self::mail::check_settings;
@@ -92,8 +93,8 @@ impl Alerts {
         }
     }
 
-    /// Sends deliveries and removes old events, until the task is aborted.
-    pub async fn run(self: Arc<Self>) {
-        tokio::join!(queue::run(&self), maintenance::run(&self));
+    /// Sends deliveries and removes old events, until the node begins to stop.
+    pub async fn run(self: Arc<Self>, stop: CancellationToken) {
+        tokio::join!(queue::run(&self, &stop), stop.run_until_cancelled(maintenance::run(&self)));
     }
 }

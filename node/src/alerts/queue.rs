@@ -9,6 +9,7 @@ use aeterna_repo::catalog::alerts::{Alert, AlertEvent, Channel, DeliveryOutcome,
 use time::OffsetDateTime;
 use tokio::task::{Id, JoinSet};
 use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
 use super::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
 use super::{Alerts, Message, SEND_TIMEOUT, SendError, chat, mail, webhook};
@@ -31,10 +32,11 @@ struct Running {
     receivers: HashMap<Id, String>,
 }
 
-pub async fn run(alerts: &Arc<Alerts>) {
+/// A node that stops finishes its attempts, and leaves further deliveries to other nodes.
+pub async fn run(alerts: &Arc<Alerts>, stop: &CancellationToken) {
     let mut running = Running::default();
     let mut is_failing = false;
-    loop {
+    while !stop.is_cancelled() {
         let started = start_due(alerts, &mut running).await;
         if let (Err(error), false) = (&started, is_failing) {
             tracing::warn!(%error, "alerts are not delivered until the catalog answers");
@@ -50,6 +52,7 @@ pub async fn run(alerts: &Arc<Alerts>) {
             ended = running.tasks.try_join_next_with_id();
         }
     }
+    while running.tasks.join_next().await.is_some() {}
 }
 
 async fn start_due(alerts: &Arc<Alerts>, running: &mut Running) -> Result<(), CatalogError> {
