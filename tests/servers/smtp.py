@@ -10,12 +10,14 @@ import asyncio
 import email
 import email.policy
 import json
+import logging
 import ssl
 import sys
 
 from aiosmtpd.smtp import SMTP, AuthResult
 
 certificate, key, user, password = sys.argv[1:]
+logging.disable(logging.WARNING)
 
 
 class Handler:

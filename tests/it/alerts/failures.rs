@@ -15,7 +15,9 @@ fn a_killed_node_repeats_the_delivery_with_the_same_id() {
     let (database, way) = (Database::new(), Way::to(address.parse().unwrap()));
     let (git, mail, hook) = (shop(), MailServer::start(), WebhookReceiver::start());
     let url = format!("database_url={}", database.behind(&way));
-    let (data, options) = (tempfile::tempdir().unwrap(), options(&mail, "tls", &[LOOPBACK, &url]));
+    // Without a public URL, the links in messages would change with the server's port.
+    let options = options(&mail, "tls", &[LOOPBACK, &url, "http.public_url=http://localhost"]);
+    let data = tempfile::tempdir().unwrap();
     let server = Server::start_in(data.path(), &options);
     server.add(&git.url());
     let alert = json!({"name": "a", "query": "needle", "email": "ann@example.com", "webhookUrl": hook.url("")});
@@ -29,14 +31,14 @@ fn a_killed_node_repeats_the_delivery_with_the_same_id() {
     let key_file = data.path().join("credentials.key");
     let (old_key, new_key) = (std::fs::read_to_string(&key_file).unwrap(), "k".repeat(32));
     std::fs::write(&key_file, format!("{new_key}\n{old_key}")).unwrap();
-    let server = Server::start_in(data.path(), &options);
+    let mut server = Server::start_in(data.path(), &options);
     let repeated = hook.receive().answer("200 OK");
     assert_eq!(repeated.headers["webhook-id"], unanswered.headers["webhook-id"]);
-    assert_eq!(repeated.body, unanswered.body);
+    assert_eq!(repeated.json(), unanswered.json());
     let deliveries = ended_deliveries(&server, "a");
     assert_eq!(deliveries.len(), 2);
     assert!(deliveries.iter().all(|one| one["state"] == "delivered"), "{deliveries:?}");
-    server.kill();
+    assert_eq!(server.stop(), 0);
 
     std::fs::write(&key_file, new_key).unwrap();
     database.session().execute("UPDATE codesearch_alert_events SET created_at = 0".to_owned());
