@@ -138,7 +138,10 @@ fn only_new_lines_and_files_are_reported() {
     client.push(&git, "add many lines");
     let late = client.events("late", 1);
     assert_eq!((lines(&late).len(), &late[0]["total"]), (20, &json!(30)));
-    client.events("lines", 2);
+    git.write("long.txt", format!("{0} needle {0}\n", "x".repeat(5_000)).as_bytes());
+    client.push(&git, "add a long line");
+    let long = lines(&client.events("lines", 3)[2..]).concat();
+    assert!(long.starts_with("long.txt:1:…x") && long.contains("x needle x"), "{long}");
     client.events("elsewhere", 0);
 
     for (query, advice) in [

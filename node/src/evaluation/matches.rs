@@ -7,15 +7,43 @@ use aeterna_index::Ticket;
 use aeterna_index::search::{FoundChange, Match};
 use aeterna_repo::catalog::alerts::AlertMatch;
 
-/// Returns the matching lines of a result with their numbers, without surrounding white space.
-fn lines(found: &Match) -> Vec<(u32, String)> {
+/// Characters that are shown before the first match of a line. Events keep only the beginning of a text.
+const LEADING_CHARS: usize = 150;
+
+/// A matching line.
+struct Line {
+    number: u32,
+    /// The text without surrounding white space, by which lines are compared.
+    text: String,
+    shown: String,
+}
+
+/// Returns a line from shortly before its first match, which has `offset` characters before it.
+fn shown(line: &str, offset: usize) -> String {
+    match offset.saturating_sub(LEADING_CHARS) {
+        0 => line.trim().to_owned(),
+        skipped => format!("…{}", line.chars().skip(skipped).collect::<String>().trim()),
+    }
+}
+
+fn lines(found: &Match) -> Vec<Line> {
     let mut lines = Vec::new();
     for chunk in &found.chunks {
-        let text = match &chunk.decoded {
+        let content = match &chunk.decoded {
             Some(decoded) => decoded.text.as_str().into(),
             None => String::from_utf8_lossy(&chunk.content),
         };
-        lines.extend((chunk.start.line..).zip(text.lines().map(|line| line.trim().to_owned())));
+        for (number, line) in (chunk.start.line..).zip(content.lines()) {
+            let first = chunk.ranges.partition_point(|range| range.start.line < number);
+            let first = chunk.ranges.get(first).filter(|range| range.start.line == number);
+            let start = if number == chunk.start.line { chunk.start.column } else { 1 };
+            let offset = first.map_or(0, |range| range.start.column.saturating_sub(start));
+            lines.push(Line {
+                number,
+                text: line.trim().to_owned(),
+                shown: shown(line, offset as usize),
+            });
+        }
     }
     lines
 }
@@ -41,29 +69,32 @@ impl<K: Eq + Hash> Unpaired<K> {
 /// files. A file that matches without lines is new unless its path or its content matched before.
 pub(super) fn in_code(old: &[Match], new: &[Match]) -> Vec<AlertMatch> {
     let old_lines = old.iter().flat_map(|found| {
-        lines(found).into_iter().map(|(_, text)| ((found.path.as_slice(), text), 1))
+        lines(found).into_iter().map(|line| ((found.path.as_slice(), line.text), 1))
     });
     let mut in_same_file = Unpaired::new(old_lines);
     let paths: HashSet<_> = old.iter().map(|found| &found.path).collect();
     let contents: HashSet<_> = old.iter().map(|found| found.content).collect();
-    let mut matches = Vec::new();
+    let mut unpaired = Vec::new();
     for found in new {
         let path = String::from_utf8_lossy(&found.path).into_owned();
         let file = AlertMatch { path, ..AlertMatch::default() };
-        for (line, text) in lines(found) {
+        for Line { number, text, shown } in lines(found) {
             let key = (found.path.as_slice(), text);
             if !in_same_file.take(&key) {
-                matches.push(AlertMatch { line: Some(line), text: key.1, ..file.clone() });
+                unpaired.push((
+                    AlertMatch { line: Some(number), text: shown, ..file.clone() },
+                    Some(key.1),
+                ));
             }
         }
         let is_known = paths.contains(&found.path) || contents.contains(&found.content);
-        matches.extend((found.chunks.is_empty() && !is_known).then_some(file));
+        unpaired.extend((found.chunks.is_empty() && !is_known).then_some((file, None)));
     }
-    let mut elsewhere =
-        Unpaired::new(in_same_file.0.into_iter().map(|((_, text), count)| (text, count)));
-    matches.sort_by(|a, b| (&a.path, a.line).cmp(&(&b.path, b.line)));
-    matches.retain(|one| one.line.is_none() || !elsewhere.take(&one.text));
-    matches
+    let left = in_same_file.0.into_iter().map(|((_, text), count)| (text, count));
+    let mut elsewhere = Unpaired::new(left);
+    unpaired.sort_by(|(a, _), (b, _)| (&a.path, a.line).cmp(&(&b.path, b.line)));
+    unpaired.retain(|(_, text)| text.as_ref().is_none_or(|text| !elsewhere.take(text)));
+    unpaired.into_iter().map(|(one, _)| one).collect()
 }
 
 /// Returns the issues or pull requests that did not match before or have a new matching line,
@@ -75,8 +106,9 @@ pub(super) fn in_tickets(old: &[Match], new: &[Match], since: i64) -> Vec<AlertM
         let ticket = Ticket::of_path(&found.path).filter(|ticket| ticket.updated_at >= since)?;
         let before = old.remove(&ticket.number);
         let has_matched = before.is_some();
-        let mut known = Unpaired::new(before.into_iter().flatten().map(|(_, text)| (text, 1)));
-        let text = lines(found).into_iter().map(|(_, text)| text).find(|text| !known.take(text));
+        let mut known = Unpaired::new(before.into_iter().flatten().map(|line| (line.text, 1)));
+        let text =
+            lines(found).into_iter().find(|line| !known.take(&line.text)).map(|line| line.shown);
         (text.is_some() || !has_matched).then(|| AlertMatch {
             text: text.unwrap_or_default(),
             title: Some(ticket.title),
@@ -98,20 +130,19 @@ pub(super) fn in_history(results: &[Match]) -> Vec<AlertMatch> {
         let Some(change) = FoundChange::of(found) else { continue };
         let whole = AlertMatch {
             path: String::from_utf8_lossy(&found.path).into_owned(),
-            text: lines(found).into_iter().next().map(|(_, text)| text).unwrap_or_default(),
+            text: lines(found).into_iter().next().map(|line| line.shown).unwrap_or_default(),
             commit: Some(found.commit.clone()),
             title: Some(change.subject),
             author: Some(change.author),
             ..AlertMatch::default()
         };
         let before = matches.len();
-        let changed = change.hunks.iter().flat_map(|hunk| &hunk.lines);
-        matches.extend(changed.filter(|line| !line.ranges.is_empty()).map(|line| AlertMatch {
-            line: Some(line.line),
-            text: line.text.trim().to_owned(),
-            removed: !line.is_added,
-            ..whole.clone()
-        }));
+        for line in change.hunks.iter().flat_map(|hunk| &hunk.lines) {
+            let Some((start, _)) = line.ranges.first() else { continue };
+            let offset = line.text.char_indices().take_while(|(at, _)| at < start).count();
+            let (text, removed) = (shown(&line.text, offset), !line.is_added);
+            matches.push(AlertMatch { line: Some(line.line), text, removed, ..whole.clone() });
+        }
         if matches.len() == before {
             matches.push(whole);
         }
