@@ -327,9 +327,9 @@ fn a_shallow_clone_is_searched_as_far_as_it_goes() {
     let (git, folder) = (repository("deep", 3, 20), tempfile::tempdir().unwrap());
     let clone = folder.path().join("owner/shallow");
     let clone = clone.to_str().unwrap();
-    git.git(&["clone", "-q", "--depth=4", &git.url(), clone]);
+    git.git(&["clone", "-q", "--depth=4", &format!("file://{}", git.url()), clone]);
     let server = Server::start();
-    server.add(&format!("file://{clone}"));
+    server.add(clone);
     let shallow = eventually(|| {
         let answer = answer(&server.search("type:commit count:all", ""));
         let why = answer["skipped"][0]["message"].as_str();
@@ -371,7 +371,7 @@ fn a_damaged_segment_of_commits_is_read_again() {
     assert!(first["complete"] == false || found(&first) == before, "{first}");
     sync(&server);
     assert_eq!(found(&all(&server, "type:diff alpha")), before);
-    assert!(server.log().contains("a damaged segment was set aside"), "{}", server.log());
+    assert_eq!(files(segments[0].with_file_name("quarantine")).count(), 2);
 }
 
 #[test]
