@@ -1,6 +1,6 @@
 //! Finds the definition that a name means, and tells its uses from those of others with the same name.
 //!
-//! Nothing is indexed for this. A [`Resolver`] asks its caller's [`Files`] for the few files that one question needs.
+//! Nothing is indexed for this. A [`Resolver`] asks its caller's [`Files`] for the few files that one request needs.
 //!
 //! 1. `model` describes a file in terms that all languages share: scopes, bindings and expressions.
 //! 2. `languages` has one file a language, which reads a syntax tree into a `builder` and says where imports lead.

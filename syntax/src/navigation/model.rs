@@ -58,7 +58,7 @@ impl BitOr for Space {
     }
 }
 
-/// What is looked up.
+/// A name with the conditions on its definition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Key {
     pub(crate) name: NameId,
@@ -128,7 +128,7 @@ pub(crate) enum Expr {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Signature {
     pub(crate) scope: ScopeId,
-    /// Their types, without the receiver's.
+    /// The types of the parameters, without the receiver's.
     pub(crate) parameters: Vec<ExprId>,
     pub(crate) optional: usize,
     pub(crate) is_variadic: bool,
@@ -177,7 +177,7 @@ pub(crate) enum Role {
     Definition,
     /// Its definition is elsewhere, as with a prototype.
     Declaration,
-    /// Means whatever its value means.
+    /// An alias of its value.
     Import,
     /// Its value is its bound.
     TypeParameter,
@@ -209,7 +209,7 @@ pub(crate) struct Occurrence {
     pub(crate) expr: ExprId,
 }
 
-/// What a [`Resolver`](super::Resolver) needs of a file. It depends only on the language and the content.
+/// The scopes, bindings and names of a file. It depends only on the language and the content.
 pub struct ParsedFile {
     pub(crate) rules: &'static Rules,
     pub(crate) names: Vec<Arc<str>>,

@@ -1,6 +1,6 @@
 //! The operations with which a language's reader turns a syntax tree into the model.
 //!
-//! A missing node is no error: it gives an unknown expression, or defines nothing.
+//! A missing node is not an error: it gives an unknown expression, or defines nothing.
 
 mod definitions;
 mod expressions;

@@ -39,9 +39,9 @@ const ALL: &[&Rules] = &[
 const JVM_EXTENSIONS: &[&str] = &["java", "kt", "kts"];
 
 pub(crate) struct Rules {
-    /// Main languages of the grammars that it reads. The prelude is in the first.
+    /// The main language of each grammar that these rules read. The prelude is in the first.
     pub(crate) grammars: &'static [&'static str],
-    /// Of the files in which definitions are searched.
+    /// The extensions of the files in which definitions are searched.
     pub(crate) extensions: &'static [&'static str],
     /// Makes a text easier to parse. Every byte keeps its position.
     pub(crate) prepare: fn(&[u8]) -> Cow<'_, [u8]>,
@@ -49,7 +49,7 @@ pub(crate) struct Rules {
     pub(crate) read: fn(&mut Builder<'_>, Node<'_>) -> ExprId,
     pub(crate) prelude: &'static str,
     pub(crate) members: Members,
-    /// Where blocks can be that add members to a type.
+    /// Where to search for blocks that add members to a type.
     pub(crate) extensions_reach: Reach,
     /// The member that a call of a type runs.
     pub(crate) constructor: Option<&'static str>,

@@ -16,7 +16,7 @@ use crate::navigation::model::{
 const MAX_HITS: usize = 16;
 /// Limit on the bases, and on the globs, of one scope that are followed.
 const MAX_BASES: usize = 64;
-/// Files that are read before a search in a namespace looks whether it can stop.
+/// A search in a namespace reads so many files at a time, until it has a definition.
 const FILES_AT_ONCE: usize = 3;
 
 #[derive(Clone, Copy)]
@@ -117,7 +117,7 @@ impl Meaning {
 }
 
 impl Resolver<'_> {
-    /// Returns the definitions that an expression names. `space` replaces its own, as an import has all.
+    /// Returns the definitions that an expression names. `space` is the query that led to an import, which has every space.
     pub(super) fn meaning(
         &mut self,
         file: FileNo,
@@ -523,8 +523,8 @@ impl Resolver<'_> {
         }
     }
 
-    /// Looks in the scopes that are shared under a name. If it `is_written` in the code, it can be the end of theirs,
-    /// and they can be in other repositories.
+    /// Looks in the scopes of a namespace in all files. A namespace that `is_written` in the code may be relative, so
+    /// it also matches the end of a longer one, and other repositories are searched too.
     pub(crate) fn in_namespace(
         &mut self,
         from: FileNo,

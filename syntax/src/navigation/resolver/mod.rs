@@ -1,4 +1,4 @@
-//! Answers one question: the definitions of a name, and then its references file by file.
+//! Finds the definitions of a name, and then its references file by file.
 
 mod infer;
 mod lookup;
@@ -29,7 +29,7 @@ const STEPS_BETWEEN_CHECKS: usize = 64;
 /// Limit on nested lookups and inferences, which bounds the stack.
 const MAX_DEPTH: usize = 96;
 
-/// Limits for one question. Beyond them, answers are less certain.
+/// Limits of one [`Resolver`]. Beyond them, answers are less certain.
 #[derive(Clone, Debug)]
 pub struct Limits {
     /// Files that are read beside those that the caller names.
@@ -103,10 +103,10 @@ pub struct Reference {
     pub is_definition: bool,
 }
 
-/// Keeps the files, searches and types of one question.
+/// Resolves the names of one request, and caches its files, searches and types.
 pub struct Resolver<'a> {
     files: &'a dyn Files,
-    /// What is left of them.
+    /// The remaining files and searches.
     limits: Limits,
     started: Instant,
     was_cut: bool,
@@ -117,12 +117,12 @@ pub struct Resolver<'a> {
     /// The file with the name that is being resolved.
     origin: FileNo,
     steps: usize,
-    /// What is left of [`MAX_LATE_STEPS`], once the time limit has passed.
+    /// The remainder of [`MAX_LATE_STEPS`], once the time limit has passed.
     late_steps: Option<usize>,
     depth: usize,
     /// How often a limit has stopped a lookup. A value that was computed meanwhile is not kept.
     interruptions: usize,
-    /// Whether that happened for the last name, which can then mean more than it seems to.
+    /// Whether a limit interrupted the last name, whose definitions may then be incomplete.
     was_interrupted: bool,
     /// Imports that are being followed, scopes whose globs are being evaluated, and members that are being looked up.
     /// Each can lead back to itself.
@@ -247,7 +247,7 @@ impl<'a> Resolver<'a> {
         references
     }
 
-    /// Finds a place of a target, which another resolver may have made.
+    /// Translates a place of a target into this resolver's file numbers.
     fn reopen(&mut self, (id, place): &(FileId, Place)) -> Option<Place> {
         let file = self.open(id)?;
         let exists =

@@ -1,4 +1,4 @@
-//! Finds and loads files, within the limits of a question.
+//! Finds and loads files, within the limits of a resolver.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -8,11 +8,11 @@ use crate::navigation::files::{FileId, Kinds, Paths, Search, folder, is_for_othe
 use crate::navigation::languages::Rules;
 use crate::navigation::model::{Binding, ParsedFile, ROOT, Role, Scope, ScopeKind};
 
-/// Files that are read for one search.
+/// Limit on the files that are read for one search.
 pub(crate) const MAX_CANDIDATES: usize = 12;
 /// Limit on the results of a search by path, of which few are read.
 const MAX_PATHS: usize = 64;
-/// Bindings of one name in one file that are considered, and the results of that.
+/// Limits on the bindings of one name in one file that are scanned, and that are returned.
 const MAX_SCANNED: usize = 4096;
 const MAX_FOUND: usize = 64;
 /// The root of preludes, which no repository has.
@@ -46,7 +46,7 @@ impl<'a> Wanted<'a> {
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct SearchKey {
     root: u32,
-    /// Empty if it does not change the results.
+    /// The folder of the asking file; empty if the results do not depend on it.
     near: String,
     everywhere: bool,
     words: [Option<String>; 2],

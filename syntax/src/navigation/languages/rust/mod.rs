@@ -26,7 +26,7 @@ pub(super) static RULES: Rules = Rules {
     import: modules::import,
     package_member: |_, _, _, _| Meaning::Unknown,
     global: modules::global,
-    // What is left comes from derives and from traits of other crates.
+    // Any other member comes from derives and from traits of other crates.
     inherited: Some(|resolver, this, query| match resolver.implemented(this, query, "Target") {
         Meaning::Absent => Meaning::External,
         meaning => meaning,

@@ -10,7 +10,7 @@ use crate::navigation::model::{Expr, ExprId, ROOT, ScopeId, ScopeKind, Space, UN
 use crate::navigation::resolver::{FileNo, Meaning, Query, Resolver, Wanted};
 
 const CRATE_ROOTS: [&str; 2] = ["lib.rs", "main.rs"];
-/// Lower-case names that begin paths and are no indexed crates.
+/// Lower-case names that begin paths and are not indexed crates.
 const STANDARD: &[&str] = &[
     "alloc", "bool", "char", "core", "f32", "f64", "i8", "i16", "i32", "i64", "i128", "isize",
     "std", "str", "u8", "u16", "u32", "u64", "u128", "usize",
