@@ -8,7 +8,7 @@ use crate::web::page;
 
 /// More than one search of the resolver returns.
 const DRIVERS: usize = 110;
-const MAIN: &str = "#include <driver.h>
+const MAIN: &str = "#include <kernel/driver.h>
 int probe(struct device *parent, struct board *board) {
     return parent->flags + board->flags + LIMIT;
 }
@@ -28,6 +28,7 @@ fn kernel() -> Git {
         ("drivers/net/wifi/main.c", MAIN),
         ("drivers/net/wifi/scan.c", "int scan(struct device *one) { return one->flags; }\n"),
         ("drivers/net/wired/limit.h", "#define LIMIT 1\n"),
+        ("include/firmware/limit.h", "#define LIMIT 3\n"),
         ("include/kernel/limit.h", "#define LIMIT 2\n"),
         ("include/kernel/board.h", "struct board { int flags; };\n"),
         ("include/kernel/device.h", "struct device { int flags; };\n"),

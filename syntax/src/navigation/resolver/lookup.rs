@@ -5,7 +5,7 @@ use std::rc::Rc;
 use super::infer::generic_object;
 use super::value::Arguments;
 use super::{FileNo, Place, Resolver, Value, Wanted};
-use crate::navigation::files::{Kinds, Paths, folder};
+use crate::navigation::files::{FileId, Kinds, Paths, before, distance, folder};
 use crate::navigation::languages::{Members, Reach};
 use crate::navigation::model::{
     BindingId, CALL, Expr, ExprId, INDEX, INNER, ITEM, KEY, Key, ParsedFile, ROOT, Role, ScopeId,
@@ -545,7 +545,8 @@ impl Resolver<'_> {
         let mut meaning = self.shared_in(from, &[from], (namespace, false), query);
         for wanted in searches.into_iter().flatten() {
             meaning = self.or_else(meaning, query, |it| {
-                let (ids, mut files) = (it.find(from, wanted), Vec::new());
+                let (mut ids, mut files) = (it.find(from, wanted).to_vec(), Vec::new());
+                prefer_included_folders(it.id(from), &parsed.includes, &mut ids);
                 // Among many global definitions the nearest is only likely, and further ones do not change that.
                 let is_ambiguous = namespace.is_empty() && ids.len() > FILES_AT_ONCE;
                 for chunk in ids.chunks(if is_ambiguous { 1 } else { FILES_AT_ONCE }) {
@@ -586,5 +587,17 @@ impl Resolver<'_> {
 
     pub(crate) fn is_builtin(&mut self, from: FileNo, query: Query<'_>) -> bool {
         self.prelude(from).is_some_and(|it| !self.parsed(it).named_in(ROOT, query.name).is_empty())
+    }
+}
+
+/// Among equally near headers, puts those first whose folder the file names in an `#include`.
+fn prefer_included_folders(from: &FileId, includes: &[String], found: &mut [FileId]) {
+    let is_included = |id: &FileId| {
+        let mut folders = includes.iter().map(|path| folder(path)).filter(|it| !it.is_empty());
+        folders.any(|named| before(folder(&id.path), named).is_some())
+    };
+    let distance = |id: &FileId| distance(&from.path, &id.path);
+    for ties in found.chunk_by_mut(|a, b| distance(a) == distance(b)) {
+        ties.sort_by_key(|id| !is_included(id));
     }
 }
