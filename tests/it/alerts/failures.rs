@@ -116,6 +116,18 @@ fn a_revoked_grant_ends_deliveries_and_hides_events() {
     assert_eq!((&listed["owner"], &listed["lastEventAt"]), (&json!("ann"), &json!(null)));
     get(ADMINISTRATOR, &events).assert_problem(404, "alert-not-found");
 
+    let token = get(&ann, "/api/v1/tokens").json()["tokens"][0]["id"].as_str().unwrap().to_owned();
+    let restricted = json!({"description": "an agent", "scopes": ["search"]});
+    let agent = signed("POST", "/api/v1/tokens", &ann).json(&restricted).send(address).json();
+    let agent = agent["secret"].as_str().unwrap();
+    assert_eq!(get(agent, &events).status, 200);
+    let changes = ["pause", "resume", "test"].map(|action| ("POST", format!("{alert}/{action}")));
+    let others = [("POST", "/api/v1/alerts".to_owned()), ("DELETE", alert.clone())];
+    for (method, target) in changes.into_iter().chain(others) {
+        let request = signed(method, &target, agent).json(&json!({"name": "b", "query": "needle"}));
+        request.send(address).assert_problem(403, "not-permitted");
+    }
+
     guarded.with_policy(
         r#"@id("no-shop") forbid (principal, action, resource is CodeSearch::Repository) when { principal.name == "ann" };"#,
     );
@@ -127,7 +139,6 @@ fn a_revoked_grant_ends_deliveries_and_hides_events() {
     assert_eq!(get(&ann, &deliveries).json()["deliveries"], json!([]));
     assert!(feed().status == 200 && !feed().text().contains("shop"), "{}", feed().text());
 
-    let token = get(&ann, "/api/v1/tokens").json()["tokens"][0]["id"].as_str().unwrap().to_owned();
     assert_eq!(guarded.cli(ADMINISTRATOR, &["token", "revoke", &token]).code, 0);
     feed().assert_problem(404, "alert-not-found");
     assert_eq!(signed("DELETE", &alert, ADMINISTRATOR).send(address).status, 204);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use aeterna_access::Scope;
 use aeterna_access::token::Secret;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::alerts::{self as stored, AlertLimits, AlertRefusal, Channel};
@@ -11,7 +12,7 @@ use axum::http::StatusCode;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::{audit, check_scope, feed};
+use super::{audit, check_may_change, check_scope, feed};
 use crate::alerts::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
 use crate::alerts::summary::one_line;
 use crate::api::alerts::{Alert, AlertRequest, CreatedAlert};
@@ -37,7 +38,8 @@ pub async fn create(
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(request): JsonBody<AlertRequest>,
 ) -> Result<(StatusCode, Json<CreatedAlert>), Problem> {
-    check_scope(&caller)?;
+    check_may_change(&caller)?;
+    check_scope(&caller, Scope::Search)?;
     let (name, query) = (checked_name(&request.name)?, request.query.trim());
     check_query(&state, &caller, query).await?;
     let signing_secret = request.webhook_url.as_ref().map(|_| channels::new_signing_secret());

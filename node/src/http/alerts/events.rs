@@ -15,7 +15,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::{audit, described, not_found, own};
+use super::{audit, check_may_change, described, not_found, own};
 use crate::access::PermissionsUnavailable;
 use crate::alerts::{SEND_TIMEOUT, TESTS_PER_HOUR};
 use crate::api::alerts::{AlertDeliveryList, AlertEvent, AlertEventList};
@@ -116,6 +116,7 @@ pub async fn test(
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<AlertDeliveryList>, Problem> {
+    check_may_change(&caller)?;
     let alert = own(&state, &caller, &id).await?;
     state.alerts.tests.take(&caller.tenant, &caller.principal).map_err(|wait| {
         let detail = format!(

@@ -54,14 +54,19 @@ pub fn routes() -> OpenApiRouter<Arc<AppState>> {
         .routes(routes!(feed::feed))
 }
 
-fn check_scope(caller: &Caller) -> Result<(), Problem> {
-    match caller.scopes.as_ref().is_none_or(|scopes| scopes.contains(&Scope::Search)) {
+fn check_scope(caller: &Caller, scope: Scope) -> Result<(), Problem> {
+    match caller.scopes.as_ref().is_none_or(|scopes| scopes.contains(&scope)) {
         true => Ok(()),
         false => {
-            let detail = "alerts need a token with the scope `search`";
+            let detail = format!("this needs a token with the scope `{}`", scope.as_str());
             Err(Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail))
         }
     }
+}
+
+/// A token that may only search, such as an agent's, must not make the server send code elsewhere.
+fn check_may_change(caller: &Caller) -> Result<(), Problem> {
+    check_scope(caller, Scope::Administration)
 }
 
 fn not_found() -> Problem {
@@ -71,7 +76,7 @@ fn not_found() -> Problem {
 
 /// Finds one of the caller's alerts by id or name.
 async fn own(state: &AppState, caller: &Caller, what: &str) -> Result<stored::Alert, Problem> {
-    check_scope(caller)?;
+    check_scope(caller, Scope::Search)?;
     let all = state.manager.catalog().alerts(&caller.tenant, Some(&caller.principal)).await;
     let id = Uuid::parse_str(what).ok();
     let is_wanted = |alert: &stored::Alert| Some(alert.id) == id || alert.name == what;
@@ -129,7 +134,7 @@ pub async fn list(
     let owner = match parameters.all {
         Some(true) if is_administrator(&state, &caller) => None,
         Some(true) => return Err(forbidden(Action::ManageTokens)),
-        _ => check_scope(&caller).map(|()| Some(&*caller.principal))?,
+        _ => check_scope(&caller, Scope::Search).map(|()| Some(&*caller.principal))?,
     };
     let catalog = state.manager.catalog();
     let alerts = catalog.alerts(&caller.tenant, owner).await.map_err(ManagerError::from)?;
@@ -172,6 +177,7 @@ pub async fn pause(
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<Alert>, Problem> {
+    check_may_change(&caller)?;
     let alert = managed(&state, &caller, &id).await?;
     let (id, is_own) = (alert.id, alert.owner == caller.principal);
     let alert = described(&state, &caller, alert).await?;
@@ -195,6 +201,7 @@ pub async fn resume(
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<Alert>, Problem> {
+    check_may_change(&caller)?;
     let alert = own(&state, &caller, &id).await?;
     check_query(&state, &caller, &alert.query).await?;
     let id = alert.id;
@@ -217,6 +224,7 @@ pub async fn remove(
     Path(id): Path<String>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<StatusCode, Problem> {
+    check_may_change(&caller)?;
     let alert = managed(&state, &caller, &id).await?;
     let id = alert.id;
     let alert = described(&state, &caller, alert).await?;
