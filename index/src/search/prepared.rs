@@ -2,13 +2,15 @@
 
 use super::budget::{Budget, Cancel};
 use super::candidates::candidates;
-use super::compile::{Compiled, compile_query};
+use super::compile::{Compiled, Expr, compile_query};
 use super::pace::Pace;
 use super::response::{Limits, SearchError, Visible};
 use super::unindexed::may_match;
 use crate::document::{ForgeTexts, RepositoryInfo};
+use crate::plan::GramExpr;
 use crate::query::tree::QueryOptions;
-use crate::query::{About, HistoryKind};
+use crate::query::{About, Field, HistoryKind};
+use crate::segment::postings::ListReader;
 use crate::shard::Snapshot;
 
 /// A compiled query. Relative dates in it count from the time of its compilation.
@@ -63,6 +65,11 @@ impl PreparedQuery {
         let budget = Budget::start(&Limits::default(), None, Cancel::default());
         let pace = Pace::alone(&budget);
         for loaded in &snapshot.segments {
+            let (contents, paths) = (loaded.segment.content_lists()?, loaded.segment.path_lists()?);
+            let has_lists = loaded.segment.view()?.unlisted.len() == 0;
+            if has_lists && !self.has_grams(&self.0.expr, &contents, &paths) {
+                continue;
+            }
             let found = candidates(&self.0, snapshot, loaded, &Visible::All, &pace)?;
             if pace.has_run_out() || !found.read_lists(&self.0)?.may.is_empty() {
                 return Ok(true);
@@ -70,4 +77,27 @@ impl PreparedQuery {
         }
         Ok(false)
     }
+
+    /// Returns false if a segment lacks a trigram that every match needs. The search for candidates would miss this,
+    /// since it stops reading lists when few units are left, and a small segment has few from the start.
+    fn has_grams(&self, expr: &Expr, contents: &ListReader<'_>, paths: &ListReader<'_>) -> bool {
+        let has_child = |child: &Expr| self.has_grams(child, contents, paths);
+        match expr {
+            Expr::And(children) => children.iter().all(has_child),
+            Expr::Or(children) => children.iter().any(has_child),
+            Expr::Atom(number) => {
+                let atom = &self.0.atoms[*number];
+                atom.field.is_some_and(Field::is_person)
+                    || atom.symbol.is_some()
+                    || atom.in_content && has_all(&atom.plan.expr, contents)
+                    || atom.in_path && has_all(&atom.plan.expr, paths)
+            }
+            Expr::All | Expr::Nothing | Expr::Not(_) | Expr::Filter(_) => true,
+        }
+    }
+}
+
+/// An unreadable list counts as present, so that the search reports the error.
+fn has_all(grams: &GramExpr, lists: &ListReader<'_>) -> bool {
+    grams.matches(&|gram| !matches!(lists.find(gram.number()), Ok(None)))
 }
