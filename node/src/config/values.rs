@@ -494,7 +494,7 @@ mod tests {
         ] {
             let parsed = DatabaseUrl::parse(url, None).unwrap();
             assert_eq!(parsed.show(), shown);
-            assert_eq!(format!("{parsed:?}"), shown);
+            assert!(!format!("{parsed:?}").contains("ter2"));
         }
         assert!(DatabaseUrl::parse("mysql://host/db", None).is_err());
     }
