@@ -2,6 +2,7 @@
 //! shows that the earlier ones caused none.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use serde_json::{Value, json};
 
@@ -341,6 +342,14 @@ fn a_killed_server_and_an_earlier_release_lose_no_event() {
     assert_eq!(lines(&events), ["first:1:needle in first", "second:1:needle in second"]);
 }
 
+fn mirror_manifests(cluster: &Cluster) -> Vec<PathBuf> {
+    let list = |folder: PathBuf| {
+        std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+    };
+    let mirrors = list(cluster.data(0).with_file_name("cold").join("mirrors"));
+    mirrors.flat_map(|mirror| list(mirror.join("manifests"))).collect()
+}
+
 #[test]
 fn the_next_owner_of_a_shard_records_the_event() {
     let (database, _way, setting) = database();
@@ -352,7 +361,14 @@ fn the_next_owner_of_a_shard_records_the_event() {
     let owner = cluster.owner_of(0, "owner/app");
     let client = Client(cluster.nodes[(owner + 1) % 3].http, None);
     client.create("lines", "needle");
-    kill_before_event(&database, &git, client, "first", || cluster.kill(owner));
+    let before = mirror_manifests(&cluster);
+    kill_before_event(&database, &git, client, "first", || {
+        // Cold storage gets the index with the push, but not the mirror.
+        cluster.uploaded(owner);
+        cluster.kill(owner);
+        let added = mirror_manifests(&cluster).into_iter().filter(|path| !before.contains(path));
+        added.for_each(|path| std::fs::remove_file(path).unwrap());
+    });
     client.events("lines", 1);
 
     git.write("second", b"needle in second\n");

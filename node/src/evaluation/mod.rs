@@ -13,8 +13,9 @@ use std::time::{Duration, Instant};
 
 use aeterna_index::RepositoryId;
 use aeterna_index::search::SearchError;
-use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{CatalogError, Fence};
+use aeterna_repo::collection::is_of_documents;
+use aeterna_repo::{ManagerError, State};
 use time::OffsetDateTime;
 use tokio::task::{self, JoinError, JoinSet};
 
@@ -136,7 +137,11 @@ async fn evaluate_all(
     repository: RepositoryId,
 ) -> Result<(), EvaluationError> {
     while let Some(push) = state.manager.catalog().oldest_push(repository).await? {
-        let events = push::evaluate(&state, &queries, &push).await?;
+        let events = push::evaluate(&state, &queries, &push).await;
+        if let Err(EvaluationError::Manager(ManagerError::MirrorPending { .. })) = events {
+            fetch_again(&state, repository).await?;
+        }
+        let events = events?;
         state.manager.finish_push(&push, &events).await?;
         let metrics = &state.metrics.evaluation;
         metrics
@@ -145,6 +150,17 @@ async fn evaluate_all(
         metrics
             .delay
             .observe((OffsetDateTime::now_utc() - push.indexed_at).as_seconds_f64().max(0.0));
+    }
+    Ok(())
+}
+
+/// A shard's new owner may have restored an index that is newer than its mirror. Only a fetch brings
+/// the missing commits, and the repository may not be due for one.
+async fn fetch_again(state: &AppState, id: RepositoryId) -> Result<(), ManagerError> {
+    let Some(record) = state.manager.catalog().record(id).await? else { return Ok(()) };
+    let repository = record.repository;
+    if repository.state == State::Ready && !is_of_documents(&repository.tenant) {
+        state.manager.for_tenant(&repository.tenant).sync(id).await?;
     }
     Ok(())
 }
