@@ -1,10 +1,13 @@
 //! Compares answers to callers who may not find a repository with those of a server without it.
 
+mod routes;
+
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
+use self::routes::{ASKED, OTHERS};
 use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::concurrency::wait_until;
 use crate::credentials::{FIRST, PLAIN, SECRETS};
@@ -37,169 +40,6 @@ const QUERIES: [&str; 14] = [
 ];
 const PARAMETERS: [&str; 5] =
     ["", "&explain=true", "&facets=true", "&requireComplete=true", "&pageSize=1"];
-
-/// Requests for each route. `{forge}` stands for the URL of a connected forge, `{repository}` for the name and for the
-/// URL of the hidden repository, and `{query}` for each query.
-const ASKED: &[(&str, &str, &str, &str)] = &[
-    ("GET", "/api/v1/search", "?q={query}{parameters}", ""),
-    ("POST", "/api/v1/search", "", r#"{"q": "{query}", "explain": true}"#),
-    ("GET", "/api/v1/search/stream", "?q={query}{parameters}", ""),
-    ("POST", "/api/search", "", r#"{"Q": "{query}"}"#),
-    ("POST", "/api/search", "", r#"{"Q": "{query}", "Opts": {"EstimateDocCount": true}}"#),
-    ("POST", "/api/list", "", r#"{"Q": "{query}"}"#),
-    ("POST", "/api/list", "", r#"{"Q": ""}"#),
-    ("GET", "/print", "?r={repository}&f=plans.txt", ""),
-    ("GET", "/.api/search/stream", "?q={query}", ""),
-    (
-        "POST",
-        "/.api/graphql",
-        "",
-        r#"{"query": "query { search(query: $query) { results } }", "variables": {"query": "{query}"}}"#,
-    ),
-    ("GET", "/api/v1/repos", "", ""),
-    ("GET", "/api/v1/repos", "?limit=1", ""),
-    ("GET", "/api/v1/repos", "?name=plans", ""),
-    ("GET", "/api/v1/repos", "?state=ready", ""),
-    ("GET", "/api/v1/repos/{id}", "", ""),
-    ("DELETE", "/api/v1/repos/{id}", "", ""),
-    ("PATCH", "/api/v1/repos/{id}", "", r#"{"branches":["main"]}"#),
-    ("POST", "/api/v1/repos/{id}/sync", "", ""),
-    ("POST", "/api/v1/repos/{id}/reindex", "", ""),
-    ("POST", "/api/v1/repos/{id}/archive", "", ""),
-    ("POST", "/api/v1/repos/{id}/restore", "", ""),
-    ("PUT", "/api/v1/repos/{id}/pin", "", ""),
-    ("DELETE", "/api/v1/repos/{id}/pin", "", ""),
-    ("GET", "/api/v1/repos/{id}/transitions", "", ""),
-    ("GET", "/api/v1/repos/{id}/not-indexed", "", ""),
-    ("GET", "/api/v1/repos/{id}/events", "", ""),
-    ("GET", "/api/v1/repos/{id}/file", "?path=plans.txt", ""),
-    ("GET", "/api/v1/repos/{id}/tree", "", ""),
-    ("GET", "/api/v1/repos/{id}/history", "?path=plans.txt", ""),
-    ("GET", "/api/v1/repos/{id}/blame", "?path=plans.txt", ""),
-    ("GET", "/api/v1/repos/{id}/commit", "", ""),
-    ("GET", "/api/v1/repos/{id}/commits", "?base=HEAD", ""),
-    ("GET", "/api/v1/repos/{id}/diff", "?detail=contents", ""),
-    ("GET", "/api/v1/repos/{id}/scip", "", ""),
-    ("POST", "/api/v1/repos/{id}/scip", "?commit=main", ""),
-    ("DELETE", "/api/v1/repos/{id}/scip/{upload}", "", ""),
-    ("GET", "/api/v1/definitions", "?repo={id}&path=b.go&line=1&column=6", ""),
-    ("GET", "/api/v1/references", "?repo={id}&path=b.go&line=1&column=6", ""),
-    ("GET", "/api/v1/references", "?repo=open/v0&path=src/a.rs&line=1&column=4", ""),
-    ("GET", "/api/v1/implementations", "?repo={id}&path=b.go&line=1&column=6", ""),
-    ("GET", "/api/v1/sets", "", ""),
-    ("GET", "/api/v1/requests", "", ""),
-    ("GET", "/api/v1/usage", "?repository={id}", ""),
-    ("GET", "/api/v1/connections", "", ""),
-    ("GET", "/api/v1/connections/{id}", "", ""),
-    ("POST", "/api/v1/connections", "", r#"{"url": "{forge}"}"#),
-];
-
-/// Routes that are not compared, with the reason.
-const OTHERS: &[(&str, &[&str])] = &[
-    (
-        "adding tells that a name or URL is taken, which has tests of its own",
-        &["POST /api/v1/repos", "POST /api/v1/requests"],
-    ),
-    (
-        "they change the connection that is compared, and answer without its repositories",
-        &[
-            // A forge that decides who finds its repositories cannot be disconnected while there are any.
-            "DELETE /api/v1/connections/{id}",
-            "POST /api/v1/connections/{id}/sync",
-            "POST /hooks/{kind}/{connection}",
-        ],
-    ),
-    (
-        "of requests and credentials, and not of repositories",
-        &[
-            "GET /api/v1/requests/{id}",
-            "POST /api/v1/requests/{id}/approve",
-            "POST /api/v1/requests/{id}/reject",
-            "POST /api/v1/requests/{id}/cancel",
-            "GET /api/v1/credentials",
-            "POST /api/v1/credentials",
-            "PUT /api/v1/credentials/{id}",
-            "DELETE /api/v1/credentials/{id}",
-            "POST /api/v1/credentials/{id}/test",
-        ],
-    ),
-    (
-        "for those who run the installation or record what is done with it",
-        &[
-            "GET /metrics",
-            "POST /internal/shutdown",
-            "GET /api/v1/cluster",
-            "GET /api/v1/cluster/nodes",
-            "DELETE /api/v1/cluster/nodes/{name}",
-            "POST /api/v1/cluster/nodes/{name}/drain",
-            "DELETE /api/v1/cluster/nodes/{name}/drain",
-            "POST /api/v1/cluster/recover",
-            "GET /api/v1/cluster/shards",
-            "GET /api/v1/cluster/shards/{shard}",
-            "POST /api/v1/cluster/shards/{shard}/move",
-            "POST /api/v1/cluster/shards/{shard}/pin",
-            "POST /api/v1/cluster/rebalance",
-            "GET /api/v1/policies",
-            "PUT /api/v1/policies",
-            "GET /api/v1/policies/versions",
-            "POST /api/v1/policies/check",
-            "GET /v1/policies",
-            "PUT /v1/policies/{id}",
-            "DELETE /v1/policies/{id}",
-            "PUT /v1/data",
-            "GET /api/v1/audit",
-            "GET /api/v1/audit/verify",
-        ],
-    ),
-    (
-        "they need pushes; the tests of alerts hide a repository",
-        &[
-            "GET /api/v1/alerts",
-            "POST /api/v1/alerts",
-            "GET /api/v1/alerts/{id}",
-            "DELETE /api/v1/alerts/{id}",
-            "POST /api/v1/alerts/{id}/pause",
-            "POST /api/v1/alerts/{id}/resume",
-            "POST /api/v1/alerts/{id}/test",
-            "GET /api/v1/alerts/{id}/events",
-            "GET /api/v1/alerts/{id}/deliveries",
-            "GET /feeds/{id}",
-        ],
-    ),
-    (
-        "they store texts of the caller, and look up no repository",
-        &[
-            "GET /api/v1/sets/{name}",
-            "PUT /api/v1/sets/{name}",
-            "DELETE /api/v1/sets/{name}",
-            "PUT /api/v1/default-set",
-            "GET /api/v1/saved-searches",
-            "GET /api/v1/saved-searches/{name}",
-            "PUT /api/v1/saved-searches/{name}",
-            "DELETE /api/v1/saved-searches/{name}",
-        ],
-    ),
-    (
-        "of the server and the caller alone",
-        &[
-            "GET /livez",
-            "GET /readyz",
-            "GET /openapi.json",
-            "GET /v1/",
-            "POST /api/v1/login",
-            "POST /api/v1/login/poll",
-            "POST /api/v1/login/refresh",
-            "GET /api/v1/me",
-            "GET /api/v1/tokens",
-            "POST /api/v1/tokens",
-            "DELETE /api/v1/tokens/{id}",
-        ],
-    ),
-    (
-        "the same searches and lists as `/api/search` and `/api/list`",
-        &["POST /zoekt.webserver.v1.WebserverService/{method}"],
-    ),
-];
 
 /// A server with repositories that everyone finds, and one to hide.
 struct World {
