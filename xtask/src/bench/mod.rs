@@ -6,8 +6,8 @@ mod alerts;
 mod catalog;
 pub(crate) mod cluster;
 mod collector;
+mod concurrency;
 pub(crate) mod corpus;
-mod crowds;
 mod definitions;
 pub(crate) mod engines;
 mod forge;
@@ -368,13 +368,13 @@ impl Bench<'_> {
             let ask = |client: &http::Client, pattern: &patterns::Pattern| {
                 client.post("/api/search", &zoekt::request(pattern, Want::FirstPage))
             };
-            all.extend(crowds::measure("Zoekt", zoekt.address(), &patterns, &ask)?);
+            all.extend(concurrency::measure("Zoekt", zoekt.address(), &patterns, &ask)?);
         }
         if let Some(aeterna) = aeterna {
             let ask = |client: &http::Client, pattern: &patterns::Pattern| {
                 aeterna::search(client, pattern, Want::FirstPage, None)
             };
-            all.extend(crowds::measure("Aeterna", aeterna.address(), &patterns, &ask)?);
+            all.extend(concurrency::measure("Aeterna", aeterna.address(), &patterns, &ask)?);
         }
         section.done();
         Ok(all)

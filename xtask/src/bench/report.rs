@@ -6,7 +6,7 @@ use std::fs;
 
 use anyhow::{Context, Result, bail};
 
-use super::crowds::of_zoekt;
+use super::concurrency::of_zoekt;
 use super::measure::to_f64;
 use super::plot;
 use super::results::{Indexing, Latency, Run};

@@ -27,7 +27,7 @@ pub(super) fn measure(
     ask: Ask<'_>,
 ) -> Result<Vec<Crowd>> {
     let crowds = CLIENTS.map(|clients| {
-        let (times, refused) = crowd(clients, address, patterns, ask)?;
+        let (times, refused) = run_clients(clients, address, patterns, ask)?;
         let times = Distribution::of(&times);
         let per_second = to_f64(times.count as u64) / TIME.as_secs_f64();
         println!(
@@ -40,7 +40,7 @@ pub(super) fn measure(
 }
 
 /// Returns the times of all answers, and the number of refused searches.
-fn crowd(
+fn run_clients(
     clients: usize,
     address: SocketAddr,
     patterns: &[Pattern],
