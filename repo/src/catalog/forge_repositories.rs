@@ -1,7 +1,7 @@
 //! Repositories of connected forges.
 //!
-//! The node that asks a forge records the answer here. Each node then updates the repositories of
-//! its shards to match.
+//! The node that polls a forge records the forge's repositories in the catalog. Each node then updates the repositories
+//! of its own shards to match.
 
 use std::collections::HashMap;
 
@@ -29,16 +29,14 @@ pub struct ForgeRepository {
     pub pushed: String,
     /// Whether the repository exists and passes the connection's filter.
     pub wanted: bool,
-    /// Sorted JSON list of the login names that may find it; `None` if the forge does not decide
-    /// that.
+    /// Sorted JSON list of the login names that may find the repository; `None` if the forge does not control access.
     pub readers: Option<String>,
     /// Like `readers`, for issues, pull requests and the wiki.
     pub issue_readers: Option<String>,
 }
 
 impl ForgeRepository {
-    /// Returns whether `now` requires no change of the repository here, apart from a sync after a
-    /// push.
+    /// Returns whether `now` leaves the local repository unchanged, apart from a sync after a push.
     pub fn is_described_by(&self, now: &Self) -> bool {
         let Self { pushed, readers, issue_readers, .. } = self.clone();
         *self == Self { pushed, readers, issue_readers, ..now.clone() }
@@ -72,7 +70,7 @@ pub struct PendingRepository {
     pub connected: ForgeRepository,
     pub repository: Option<RepositoryId>,
     pub issues: Option<RepositoryId>,
-    /// Whether `repository` exists; otherwise it is still to be added under this id.
+    /// Whether `repository` exists; otherwise the id is only reserved.
     pub is_added: bool,
     /// Whether `repository` was added only for this forge repository, and is removed with it.
     pub is_own: bool,
@@ -216,8 +214,8 @@ impl Catalog {
         Ok(row.and_then(|(id,)| id).map(RepositoryId))
     }
 
-    /// Records a forge's description of repositories. With `is_changed`, the repositories here are
-    /// updated to match.
+    /// Records a forge's description of repositories. With `is_changed`, the local repositories are marked for an
+    /// update.
     pub async fn record_connected(
         &self,
         id: Uuid,
@@ -312,8 +310,7 @@ impl Catalog {
         Ok(reserved == 1)
     }
 
-    /// Returns repositories that still have to be updated to match their forge, after the last one
-    /// of the previous page.
+    /// Returns a page of the repositories that still have to be updated to match their forge.
     pub async fn pending_connected(
         &self,
         after: Option<&PendingRepository>,
@@ -335,8 +332,8 @@ impl Catalog {
         Ok(rows.into_iter().map(PendingRepository::from).collect())
     }
 
-    /// Records that a repository was updated to match `done`, or why it cannot be. It stays pending
-    /// if the forge's description has changed since.
+    /// Records that a repository was updated to match `done`, or why the update failed. The repository stays pending if
+    /// the forge's description has changed in the meantime.
     pub async fn mark_applied(
         &self,
         done: &PendingRepository,
@@ -414,8 +411,7 @@ impl Catalog {
         rows.map_err(CatalogError::database("listing a forge's errors"))
     }
 
-    /// Returns whether a repository was added only for a forge's repository, and is removed with
-    /// it.
+    /// Returns whether a repository was added only by a connection, and is therefore removed when the forge deletes it.
     pub async fn is_of_forge(&self, repository: RepositoryId) -> Result<bool, CatalogError> {
         let row: Result<(i64,), _> = on!(self, pool => sqlx::query_as(
             "SELECT COUNT(*) FROM codesearch_connected WHERE repository_id = $1 AND is_own",
@@ -498,8 +494,7 @@ impl Catalog {
         self.readers_changed(of.connection).await
     }
 
-    /// Returns whether another connection, or another repository of a forge, still needs a
-    /// repository here.
+    /// Returns whether another connection, or another repository on the forge, still needs this local repository.
     pub async fn is_wanted_elsewhere(
         &self,
         repository: RepositoryId,

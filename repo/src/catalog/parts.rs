@@ -1,4 +1,4 @@
-//! Repositories that are indexed in parts. Each part has a row; the first is the repository's.
+//! Repositories that are indexed in parts. Each part has a row; the first part uses the repository's own row.
 
 use std::collections::{HashMap, HashSet};
 
@@ -21,9 +21,9 @@ pub struct PartLayout {
     pub kind: JobKind,
 }
 
-/// Records the parts of a repository in the transaction that records its indexing: creates missing
-/// rows, and requests the jobs of the parts. This does not check the epochs of the parts' shards,
-/// as it changes nothing that the jobs of their owners would not find.
+/// Records the parts of a repository in the transaction that records its indexing: creates missing rows and requests
+/// the parts' jobs. The epochs of the parts' shards are not checked, because the owners of those shards pick up every
+/// such change through the jobs.
 macro_rules! set_parts {
     ($tx:ident, $id:expr, $parts:expr) => {{
         let failed = || CatalogError::database("recording the parts of a repository");

@@ -1,4 +1,4 @@
-//! Repositories, and the revisions of them that are indexed.
+//! Repositories and their indexed revisions.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -52,9 +52,9 @@ pub struct IndexedFacts {
 }
 
 impl Catalog {
-    /// Changes the URL key of `/x/two`, which earlier versions stored as that of `/x/two.git`. This
-    /// is not a migration, because those versions do not start with an unknown migration, and they
-    /// add such keys until the last of them is replaced.
+    /// Appends `/` to the URL keys of local paths, because earlier versions gave `/x/two` the same key as `/x/two.git`.
+    /// This is not a migration: those versions refuse to start with an unknown migration, and they keep adding such
+    /// keys until the last node is upgraded.
     pub(super) async fn separate_local_urls(&self) -> Result<(), CatalogError> {
         let updated = on!(self, pool => sqlx::query(
             "UPDATE codesearch_repositories SET url_key = url_key || '/' \
@@ -70,8 +70,7 @@ impl Catalog {
         updated.map_err(CatalogError::database("separating the URLs of local repositories"))
     }
 
-    /// Adds a repository, and a job that indexes it, unless its tenant has one with its URL or
-    /// name.
+    /// Adds a repository and its indexing job, unless the tenant already has a repository with the same URL or name.
     pub async fn insert(&self, new: &NewRepository) -> Result<InsertOutcome, CatalogError> {
         let branches = serde_json::to_string(&new.branches).unwrap_or_else(|_| "[]".to_owned());
         let at = now();
@@ -217,7 +216,7 @@ impl Catalog {
             sql.push_str(" AND ");
             sql.push_str(&archive_condition(stage));
         }
-        // Conditions that are used get consecutive placeholders.
+        // Placeholders are numbered consecutively, skipping unused conditions.
         let mut places = 3..;
         for (is_there, condition) in [
             (pattern.is_some(), " AND LOWER(r.name) LIKE LOWER($) ESCAPE '\\'"),
@@ -247,7 +246,8 @@ impl Catalog {
         self.with_parts(self.all_with_revisions(rows).await?).await
     }
 
-    /// Counts the repositories of all tenants by state. One in parts counts as its first part.
+    /// Counts the repositories of all tenants by state. A split repository counts once, with the state of its first
+    /// part.
     pub async fn count_by_state(&self) -> Result<Vec<(State, u64)>, CatalogError> {
         let rows: Result<Vec<(String, i64)>, _> = read!(self, pool => sqlx::query_as(
             "SELECT state, COUNT(*) FROM codesearch_repositories \
@@ -368,8 +368,8 @@ impl Catalog {
     ) -> Result<(), CatalogError> {
         let failed = || CatalogError::database("recording a fetch");
         in_transaction!(self, "recording a fetch", tx => {
-            // Policies for issues depend on the default branch of the repository, so nodes reload
-            // it.
+            // Policies for issues depend on the repository's default branch, so a change makes all nodes reload the
+            // connection's readers.
             sqlx::query(
                 "UPDATE codesearch_connections SET readers_version = readers_version + 1 WHERE id IN \
                  (SELECT i.connection_id FROM codesearch_repositories r \
@@ -398,9 +398,8 @@ impl Catalog {
         Ok(())
     }
 
-    /// Records what the index now holds, marks the repository as ready, and requests the jobs of
-    /// its other parts. The job ends unless it was requested again since `request`. Returns whether
-    /// it has ended.
+    /// Records the indexed revisions, marks the repository as ready, and requests the jobs of its other parts. Deletes
+    /// the job unless it was requested again since `request`, and returns whether it was deleted.
     pub async fn set_indexed(
         &self,
         id: RepositoryId,
@@ -451,7 +450,7 @@ impl Catalog {
             .execute(&mut *tx)
             .await
             .map_err(failed())?;
-            // A negative request stands for the indexing of a mirror without a fetch.
+            // A negative `request` means that the mirror was indexed without a fetch.
             queue_pushes!(tx, id.0, request >= 0);
             if let Some(parts) = parts {
                 set_parts!(tx, id.0, parts);
@@ -469,10 +468,10 @@ impl Catalog {
         Ok(done)
     }
 
-    /// Marks a repository as removed, which hides it at once, and requests the job that removes it.
+    /// Marks a repository as removed, which hides it at once, and requests its removal job.
     ///
     /// # Errors
-    /// [`CatalogError::OtherParts`] while it has other parts.
+    /// [`CatalogError::OtherParts`] if the repository still has other parts.
     pub async fn mark_removed(&self, id: RepositoryId) -> Result<(), CatalogError> {
         in_transaction!(self, "removing a repository", tx => {
             // Locks the connection before the repository, as a fetch does; otherwise the two could

@@ -21,7 +21,6 @@ const NAME_TRIES: u32 = 100;
 /// Replaces the URL in errors if the caller may not find the repository.
 pub(super) const HIDDEN_REPOSITORY: &str = "another repository";
 
-/// Repository to add to the caller's tenant.
 #[derive(Clone, Debug)]
 pub struct NewUrl {
     /// URL or path as typed.
@@ -50,7 +49,7 @@ pub struct Operations<'a> {
     pub(super) manager: &'a RepoManager,
     /// Restricts all operations to repositories of this tenant.
     pub(super) tenant: &'a str,
-    /// Principal for the text of events; `None` if nobody signed in.
+    /// Principal named in events; `None` if nobody signed in.
     pub(super) by: Option<&'a str>,
 }
 
@@ -327,8 +326,8 @@ impl<'a> Operations<'a> {
         self.manager.inner.publish(id).await
     }
 
-    /// Copies name, URL and attributes from the forge to the catalog and the index. If another node
-    /// holds the shard, a job there updates the index.
+    /// Copies name, URL and attributes from the forge to the catalog and the index. If another node holds the shard, a
+    /// job on that node updates the index.
     pub async fn describe(&self, id: RepositoryId, to: ForgeFacts) -> Result<(), ManagerError> {
         self.manager.check_running()?;
         self.existing(id).await?;
@@ -426,9 +425,8 @@ impl<'a> Operations<'a> {
         Ok(file)
     }
 
-    /// Lists at most `limit` commits that changed a file or folder, newest first, as far as they
-    /// are found within seconds. The result's `next`, joined by dots, is the `cursor` of the next
-    /// part.
+    /// Lists at most `limit` commits that changed a file or folder, newest first. The search stops after a few seconds.
+    /// To continue, join the result's `next` with dots and pass it as `cursor`.
     pub async fn file_log(
         &self,
         id: RepositoryId,
@@ -454,7 +452,8 @@ impl<'a> Operations<'a> {
             .await
     }
 
-    /// Returns the commit of each line of a file, as far as it is found within seconds.
+    /// Returns the commit that last changed each line of a file. The search stops after a few seconds, so the result
+    /// may be partial.
     pub async fn blame(
         &self,
         id: RepositoryId,
@@ -464,7 +463,7 @@ impl<'a> Operations<'a> {
         self.line_origins(id, revision, path).await.map(Blame::from)
     }
 
-    /// Like [`Self::blame`], with the version before each change.
+    /// Like [`Self::blame`], but also returns the file's version before each change.
     pub async fn line_origins(
         &self,
         id: RepositoryId,

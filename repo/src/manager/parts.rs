@@ -28,14 +28,15 @@ const MAX_PARTS: u32 = 64;
 /// Assumed maximum compression ratio of a mirror. Contents are not measured if the mirror times
 /// this ratio fits into one part.
 const MAX_COMPRESSION_RATIO: u64 = 64;
-/// File in a mirror with the last measurement. Reading all folders again would take longer than most changes.
+/// File in a mirror that caches the last measurement, because walking all trees again takes longer than indexing a
+/// typical change.
 const MEASUREMENT_FILE: &str = "measured";
 
 #[derive(Clone, Debug)]
 pub(crate) enum IndexTarget {
     /// The whole repository or its first part, at the current commits of its branches.
     Whole { parts: u32 },
-    /// A further part, at the commits that the first part has.
+    /// A further part, at the commits that the first part has indexed.
     Further { part: Part, revisions: Vec<Revision> },
 }
 
@@ -82,8 +83,7 @@ impl IndexTarget {
         }
     }
 
-    /// Fails if a further part lacks a revision that it should have, because its mirror does not
-    /// have the commit.
+    /// Fails if a further part did not index one of its revisions because its mirror lacks the commit.
     pub(crate) fn check(&self, indexed: &BTreeMap<String, String>) -> Result<(), ManagerError> {
         let Self::Further { part, revisions } = self else { return Ok(()) };
         match revisions_of(revisions) == *indexed {
@@ -221,7 +221,7 @@ impl Inner {
         Some(PartLayout { of: part.of, new: new.collect(), done, kind })
     }
 
-    /// Chooses shards that have no part yet, those on other nodes first.
+    /// Chooses shards that hold no part of the repository yet, preferring shards on other nodes.
     fn shards_for_parts(&self, own: u32, taken: &HashSet<u32>, count: usize) -> Vec<u32> {
         let Some(cluster) = &self.cluster else { return Vec::new() };
         let all = cluster.config.shards;
