@@ -8,7 +8,7 @@ use aeterna_access::action::ResourceKind;
 use aeterna_access::audit::Object;
 use aeterna_access::policy::Resource;
 use aeterna_access::token::TOKEN_PREFIX;
-use aeterna_access::{Action, Caller};
+use aeterna_access::{Action, Caller, Scope};
 use aeterna_repo::{ManagerError, Repository};
 use axum::extract::{FromRequestParts, MatchedPath, Request, State};
 use axum::http::request::Parts;
@@ -353,6 +353,15 @@ fn not_allowed(route: &str) -> Response {
         ROUTES.iter().filter(|(_, path, _)| *path == route).map(|(method, ..)| *method).collect();
     let allowed = HeaderValue::from_str(&allowed.join(",")).unwrap_or(HeaderValue::from_static(""));
     (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, allowed)]).into_response()
+}
+
+/// Refuses a token that lacks the scope, for routes that have no action in the policies.
+pub fn check_scope(caller: &Caller, scope: Scope) -> Result<(), Problem> {
+    if caller.scopes.as_ref().is_none_or(|scopes| scopes.contains(&scope)) {
+        return Ok(());
+    }
+    let detail = format!("this needs a token with the scope `{}`", scope.as_str());
+    Err(Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail))
 }
 
 pub fn forbidden(action: Action) -> Problem {

@@ -17,6 +17,7 @@ use time::OffsetDateTime;
 use crate::api::saved::{SavedSummary, Sharing};
 use crate::api::time_of;
 use crate::http::AppState;
+use crate::http::access::check_scope;
 use crate::http::problem::Problem;
 
 const MAX_NAME_BYTES: usize = 64;
@@ -98,20 +99,8 @@ fn may_use(caller: &Caller, item: &SavedItem) -> bool {
     item.tenant == caller.tenant && (item.owner == caller.principal || is_shared())
 }
 
-fn has_scope(caller: &Caller, scope: Scope) -> bool {
-    caller.scopes.as_ref().is_none_or(|scopes| scopes.contains(&scope))
-}
-
 fn forbidden(detail: impl Into<String>) -> Problem {
     Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail)
-}
-
-fn lacks_scope(scope: Scope) -> Problem {
-    forbidden(format!("this needs a token with the scope `{}`", scope.as_str()))
-}
-
-pub fn check_may_read(caller: &Caller) -> Result<(), Problem> {
-    if has_scope(caller, Scope::Search) { Ok(()) } else { Err(lacks_scope(Scope::Search)) }
 }
 
 /// The error is the same for an item that does not exist and for one that is not shared.
@@ -209,7 +198,7 @@ impl Items<'_> {
 
     pub async fn list(&self) -> Result<Vec<Found>, Problem> {
         let Self { caller, kind, .. } = *self;
-        check_may_read(caller)?;
+        check_scope(caller, Scope::Search)?;
         let all = self.catalog().saved_items(kind, &caller.tenant, &caller.principal).await;
         let mut all = all.map_err(ManagerError::from)?;
         all.retain(|item| may_use(caller, item));
@@ -221,7 +210,7 @@ impl Items<'_> {
 
     pub async fn find(&self, name: &str) -> Result<Found, Problem> {
         let Self { caller, kind, .. } = *self;
-        check_may_read(caller)?;
+        check_scope(caller, Scope::Search)?;
         let all = candidates(self.catalog(), kind, &[name]).await?;
         if name.starts_with('@') && self.may_change_policies() && self.is_in_policy(name).await? {
             let is_it = |item: &&SavedItem| item.tenant == caller.tenant && full_name(item) == name;
@@ -297,9 +286,7 @@ impl Items<'_> {
     /// Makes a set the caller's default, and returns its full name.
     pub async fn make_default(&self, name: &str) -> Result<String, Problem> {
         let Caller { tenant, principal, .. } = self.caller;
-        if !has_scope(self.caller, Scope::Administration) {
-            return Err(lacks_scope(Scope::Administration));
-        }
+        check_scope(self.caller, Scope::Administration)?;
         let chosen = match name.eq_ignore_ascii_case(GLOBAL_SET) {
             true => None,
             false => {
@@ -322,8 +309,8 @@ impl Items<'_> {
         let name = format!("@{owner}/{}", reference.name);
         let is_own = *owner == self.caller.principal;
         let is_in_policy = self.is_in_policy(&name).await?;
-        let refusal = if !has_scope(self.caller, Scope::Administration) {
-            Some(lacks_scope(Scope::Administration))
+        let refusal = if let Err(problem) = check_scope(self.caller, Scope::Administration) {
+            Some(problem)
         } else if is_in_policy && self.may_change_policies() {
             None
         } else if !is_own {

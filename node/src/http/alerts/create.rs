@@ -12,14 +12,14 @@ use axum::http::StatusCode;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::{audit, check_may_change, check_scope, feed};
+use super::{audit, check_may_change, feed};
 use crate::alerts::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
 use crate::alerts::summary::one_line;
 use crate::api::alerts::{Alert, AlertRequest, CreatedAlert};
 use crate::api::problem::ProblemBody;
 use crate::evaluation::check_query;
 use crate::http::AppState;
-use crate::http::access::Authorized;
+use crate::http::access::{Authorized, check_scope};
 use crate::http::extract::{JsonBody, Parameters};
 use crate::http::problem::Problem;
 use crate::http::repos::NoParameters;

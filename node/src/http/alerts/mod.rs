@@ -22,7 +22,7 @@ use utoipa_axum::routes;
 use uuid::Uuid;
 
 use super::AppState;
-use super::access::{Authorized, forbidden};
+use super::access::{Authorized, check_scope, forbidden};
 use super::extract::Parameters;
 use super::problem::Problem;
 use super::repos::NoParameters;
@@ -52,16 +52,6 @@ pub fn routes() -> OpenApiRouter<Arc<AppState>> {
         .routes(routes!(events::events))
         .routes(routes!(events::deliveries))
         .routes(routes!(feed::feed))
-}
-
-fn check_scope(caller: &Caller, scope: Scope) -> Result<(), Problem> {
-    match caller.scopes.as_ref().is_none_or(|scopes| scopes.contains(&scope)) {
-        true => Ok(()),
-        false => {
-            let detail = format!("this needs a token with the scope `{}`", scope.as_str());
-            Err(Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail))
-        }
-    }
 }
 
 /// A token that may only search, such as an agent's, must not make the server send code elsewhere.
