@@ -102,6 +102,26 @@ fn checked(text: String) -> Result<String, Problem> {
     Err(Problem::new(StatusCode::BAD_REQUEST, "sets-too-large", detail))
 }
 
+/// Applies a filter to all alternatives of a query.
+///
+/// An `OR` beside an option has no effect, as in `x OR count:5`. It is removed first, because
+/// [`restricted_to`] moves options to the end, which would leave the `OR` without an operand.
+fn restrict(query: &str, filter: &str) -> String {
+    const OR: &str = " OR ";
+    let tree = |text: &str| parse(text, &options()).ok().map(|query| simplify(query.root));
+    let mut text = query.to_owned();
+    for (at, _) in query.rmatch_indices(OR) {
+        let (before, after) = (&text[..at], &text[at + OR.len()..]);
+        let words = [before.split_whitespace().next_back(), after.split_whitespace().next()];
+        let may_be_option = words.into_iter().flatten().any(|word| word.contains(':'));
+        // Trees contain the positions of terms, so the operator is overwritten with spaces.
+        if may_be_option && tree(&format!("{before}    {after}")) == tree(&text) {
+            text = format!("{before} {after}");
+        }
+    }
+    restricted_to(&text, filter, &options())
+}
+
 /// Returns the caller's default set, unless the query chooses its own repositories.
 fn default_for(state: &AppState, caller: &Caller, query: &str) -> Option<Arc<DefaultSet>> {
     if !named_sets(query, &options()).is_empty() {
@@ -121,7 +141,7 @@ pub fn default_alert(state: &AppState, caller: &Caller, query: &str) -> Option<A
             message: format!(
                 "only your default set `{name}` was searched; `set:global` searches all repositories"
             ),
-            rewrite: Some(restricted_to(query, NO_DEFAULT.trim_end(), &options())),
+            rewrite: Some(restrict(query, NO_DEFAULT.trim_end())),
             position: None,
         },
         Err(_) => Alert {
@@ -153,7 +173,7 @@ pub fn with_sets(
     }
     let original = parsed(typed)?;
     let query = match default {
-        Some(set) => checked(restricted_to(typed, &stored_filter(set)?, &options()))?,
+        Some(set) => checked(restrict(typed, &stored_filter(set)?))?,
         None => state.default_sets.runtime.block_on(resolve(state, caller, typed))?,
     };
     if !typed.starts_with(NO_DEFAULT) {
@@ -184,5 +204,23 @@ fn as_typed(response: &mut SearchResponse, original: Query) {
     response.alerts.splice(0..0, own);
     if let Some(explain) = &mut response.explain {
         explain.tree = simplify(root).to_string();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{checked, restrict};
+
+    #[test]
+    fn a_default_set_applies_to_a_query_with_an_option_as_an_alternative() {
+        for (query, expected) in [
+            ("x OR count:5", "repo:a x count:5"),
+            ("count:5 OR x", "repo:a count:5 x"),
+            ("x OR count:5 OR y", "repo:a (x OR y) count:5"),
+            ("x OR lang:go", "repo:a (x OR lang:go)"),
+            (r#""x OR count:5""#, r#"repo:a "x OR count:5""#),
+        ] {
+            assert_eq!(checked(restrict(query, "repo:a")).ok().as_deref(), Some(expected));
+        }
     }
 }
