@@ -13,7 +13,7 @@ use crate::symbols::rules::{Rule, Table};
 pub(crate) struct Grammar {
     /// Linguist's names of the languages that the grammar parses, the main one first.
     pub(crate) languages: &'static [&'static str],
-    /// Further languages, which get definitions, but their colours from the lexer.
+    /// Further languages whose definitions this grammar finds. The lexer highlights them.
     pub(crate) dialects: &'static [&'static str],
     pub(crate) parser: LanguageFn,
     pub(crate) strategy: Strategy,

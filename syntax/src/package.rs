@@ -11,14 +11,14 @@ pub const CLAUSE_BYTES: u32 = 1 << 20;
 enum Origin {
     /// A clause with this keyword, which applies up to the next one.
     Clause(&'static str),
-    /// A clause with this keyword. Each is inside the previous one.
+    /// A clause with this keyword. Each clause nests inside the previous one.
     Nested(&'static str),
     /// The path without its extension. A file with one of these names stands for its folder.
     Path(&'static [&'static str]),
 }
 
-/// By linguist's names. C++, Ruby, TypeScript and others are absent: their namespaces are ordinary symbols that contain
-/// their members.
+/// Keyed by linguist's language name. C++, Ruby, TypeScript and others are absent: their namespaces are ordinary
+/// symbols that contain their members.
 const ORIGINS: [(&str, Origin); 17] = [
     ("C#", Origin::Clause("namespace")),
     ("D", Origin::Path(&["package"])),
@@ -48,7 +48,7 @@ pub struct Packages {
 }
 
 impl Packages {
-    /// Whether the language names its packages in the text, so that [`Packages::of`] needs it.
+    /// Whether the language declares packages in the source text. If not, [`Packages::of`] does not need the text.
     pub fn are_in_text(language: Option<Language>) -> bool {
         matches!(origin(language), Some(Origin::Clause(_) | Origin::Nested(_)))
     }
@@ -155,13 +155,12 @@ pub fn components(text: &str) -> Vec<String> {
     names.map(str::to_owned).collect()
 }
 
-/// Returns the file name without its extension.
 fn stem(path: &str) -> &str {
     let name = path.rsplit('/').next().unwrap_or(path);
     name.split_once('.').map_or(name, |(stem, _)| stem)
 }
 
-/// Returns the folders and the file name, unless that stands for its folder.
+/// Returns the folders and the file stem. A stem in `roots` stands for its folder and is omitted.
 fn module(path: &str, roots: &[&str]) -> Vec<String> {
     let folders = path.rsplit_once('/').map(|(folders, _)| folders.split('/'));
     let mut names: Vec<String> = folders.into_iter().flatten().map(str::to_owned).collect();
@@ -171,8 +170,8 @@ fn module(path: &str, roots: &[&str]) -> Vec<String> {
     names
 }
 
-/// Returns the path `crate::a::b`, and the same with the crate's name, which is that of its folder or of the
-/// repository.
+/// Returns the module path twice: as `crate::a::b`, and starting with the crate's name. That name is taken from the
+/// crate's folder or from the repository.
 fn rust_modules(path: &str, repository: &str, roots: &[&str]) -> Vec<Vec<String>> {
     let mut names = module(path, roots);
     let Some(source) = names.iter().rposition(|name| name == "src") else { return vec![names] };

@@ -1,4 +1,4 @@
-//! What a compiler says of the names in a folder: from a SCIP index, or from the lines of `oracle.go`.
+//! The reference answers for a folder, which come from a compiler: a SCIP index, or the output of `oracle.go`.
 
 use std::collections::{BTreeMap, HashMap};
 use std::error::Error;
@@ -14,7 +14,7 @@ pub type Position = (FileId, u32);
 
 #[derive(Default)]
 pub struct Oracle {
-    /// The symbols at each position of each name.
+    /// For each name, the positions where it occurs and the compiler's symbols at each position.
     pub names: BTreeMap<String, BTreeMap<Position, Vec<String>>>,
     pub definitions: HashMap<String, Vec<Position>>,
 }

@@ -13,8 +13,8 @@ const STEPS_PER_BYTE: u128 = 16;
 const MAX_STEPS: u128 = 1 << 24;
 /// Smaller files get the budget of this size, since a small file can be complicated throughout.
 const MIN_BYTES: u128 = 32 << 10;
-/// Bytes skipped by a lexer that count as one step. A text that is never closed is read to its end from each place
-/// where it could start.
+/// Number of bytes read by a lexer that count as one step. Lexers are charged because they read an unterminated string
+/// to its end from every possible start.
 const BYTES_PER_STEP: u64 = 64;
 /// Steps of tree-sitter's parser between two calls of its progress callback.
 pub(super) const STEPS_BETWEEN_CHECKS: u32 = 100;

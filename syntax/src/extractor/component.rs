@@ -8,7 +8,6 @@ use crate::grammar::Grammar;
 use crate::grammars::{javascript, typescript};
 use crate::languages::Language;
 
-/// Linguist's names of the languages.
 pub(super) const LANGUAGES: &[&str] = &["Astro", "Svelte", "Vue"];
 
 /// Start tag of a script, with its attributes such as `generic="T extends A<B>"`.
@@ -25,7 +24,7 @@ fn compile(pattern: &str) -> Option<Regex> {
 /// The scripts of a component, at their positions in the file.
 pub(crate) struct Scripts {
     pub(crate) grammar: &'static Grammar,
-    /// As long as the file, with spaces in place of everything else.
+    /// Has the length of the file. Everything outside the scripts is replaced by spaces.
     pub(crate) text: Vec<u8>,
 }
 

@@ -10,7 +10,6 @@ const MAX_PARSED_BYTES: usize = 32 << 20;
 /// Limit on the definitions of one file. A generated header of registers has about 200,000.
 const MAX_SYMBOLS: usize = 500_000;
 
-/// Limits for one file.
 #[derive(Clone, Debug)]
 pub struct Limits {
     /// Limit on the parser's work. It counts steps instead of time, so that a file has the same symbols on a busy

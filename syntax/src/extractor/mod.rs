@@ -69,7 +69,6 @@ impl Extractor {
         Self::default()
     }
 
-    /// Whether definitions are found in this language.
     #[must_use]
     pub fn supports(language: Language) -> bool {
         Backend::of(language).is_some()

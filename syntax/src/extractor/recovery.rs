@@ -14,7 +14,6 @@ use crate::symbols::{Symbol, SymbolKind, SymbolList};
 /// Limit on the nesting of containers that is checked.
 const MAX_NESTING: usize = 64;
 
-/// The errors in a syntax tree.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ParseErrors {
     pub(super) skipped_bytes: usize,
@@ -145,7 +144,7 @@ mod tests {
     fn symbols_in_errors_are_added_once() {
         let mut found =
             SymbolList { symbols: vec![symbol(0, None), symbol(12, None)], truncated: false };
-        // The second one is outside of all errors, so the third becomes a member of the first.
+        // The second symbol is outside all errors, so the third becomes a member of the first.
         let declared = [symbol(10, None), symbol(20, Some(0)), symbol(31, Some(1))];
         let declared = [&declared[..], &[symbol(12, Some(0))]].concat();
         add_missed(

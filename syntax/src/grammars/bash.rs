@@ -24,7 +24,7 @@ pub(crate) static GRAMMAR: Grammar = Grammar {
 const RULES: &[Rule] = &[
     ("function_definition", define(Function)),
     ("variable_assignment", Action::Handle(variable)),
-    // Its assignments only apply to one command.
+    // Assignments in front of a command apply only to that command, so they are not definitions.
     ("command", Action::Handle(alias)),
     ("command_substitution", Action::Local),
     ("comment", Action::Skip),

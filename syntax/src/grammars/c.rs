@@ -165,8 +165,8 @@ fn function(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     }
 }
 
-/// Returns the name in `TEST(Suite, name) {` and `void F77(name)(int) {`, and the name that it belongs to. Both are
-/// arguments of the macro `declared`.
+/// Returns the function's name in `TEST(Suite, name) {` and `void F77(name)(int) {`, and its container (`Suite`), if
+/// any. Both are arguments of the macro `declared`.
 fn named_by_macro<'t>(
     visitor: &Visitor<'_>,
     function: Node<'t>,

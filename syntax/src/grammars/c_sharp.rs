@@ -1,4 +1,4 @@
-//! C#.
+//! The grammar of C#, and the rules that find its definitions.
 
 use tree_sitter::Node;
 

@@ -1,4 +1,4 @@
-//! C++.
+//! The grammar of C++, and the rules for definitions that C lacks.
 
 use tree_sitter::Node;
 

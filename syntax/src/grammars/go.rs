@@ -1,4 +1,4 @@
-//! Go.
+//! The grammar of Go, and the rules that find its definitions.
 
 use tree_sitter::Node;
 

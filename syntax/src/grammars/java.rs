@@ -1,4 +1,4 @@
-//! Java.
+//! The grammar of Java, and the rules that find its definitions.
 
 use crate::grammar::{Cache, Grammar, Strategy};
 use crate::patterns::comments::C_WITH_TEXT_BLOCKS;

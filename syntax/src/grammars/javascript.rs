@@ -132,13 +132,13 @@ fn kind_of_value(value: Node<'_>) -> Option<SymbolKind> {
     }
 }
 
-/// Adds variables. Those with functions and classes also count inside functions, others do not.
+/// Adds a variable. A local variable is added only if its value is a function or a class.
 fn variable(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     let Some(name) = node.child_by_field_name(NAME) else {
         return Children::Visit;
     };
     if name.kind() != "identifier" {
-        // Taking something out of an existing value is not a definition, as with `import`.
+        // Destructuring an existing value is like an `import` and defines nothing.
         if !visitor.is_local() && is_initialised_by_call(visitor, node) {
             destructured(visitor, name, node);
         }
@@ -247,10 +247,10 @@ fn is_exports(visitor: &Visitor<'_>, node: Node<'_>) -> bool {
         && matches!(visitor.text(node), b"exports" | b"module.exports")
 }
 
-/// Limit on the names that are assigned a value at once.
+/// Limit on the length of a chain such as `a = b = c = value`.
 const MAX_ASSIGNMENTS: usize = 8;
 
-/// Handles `exports.name = value`, unless the value is already defined under this name or only assigned later.
+/// Handles `exports.name = value`, except `exports.name = name` and placeholders such as `undefined`.
 fn exported_value(
     visitor: &mut Visitor<'_>,
     node: Node<'_>,
@@ -268,7 +268,7 @@ fn exported_value(
     }
     let next = visitor.define_once(Variable, name, node);
     match assigned(&node) {
-        // In `exports.a = exports.b = value`, neither belongs to the other.
+        // In `exports.a = exports.b = value`, `b` is not a member of `a`.
         Some(next) if next.kind() == "assignment_expression" => Children::Visit,
         _ => next,
     }

@@ -1,4 +1,4 @@
-//! Kotlin.
+//! The grammar of Kotlin, and the rules that find its definitions.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! PHP.
+//! The grammar of PHP, and the rules that find its definitions.
 
 use tree_sitter::Node;
 

@@ -1,4 +1,4 @@
-//! Python.
+//! The grammar of Python, and the rules that find its definitions.
 
 use tree_sitter::Node;
 

@@ -1,4 +1,4 @@
-//! Ruby.
+//! The grammar of Ruby, and the rules that find its definitions.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! Rust.
+//! The grammar of Rust, and the rules that find its definitions.
 
 use tree_sitter::Node;
 

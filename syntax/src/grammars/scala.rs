@@ -1,4 +1,4 @@
-//! Scala.
+//! The grammar of Scala, and the rules that find its definitions.
 
 use tree_sitter::Node;
 

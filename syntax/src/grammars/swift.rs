@@ -1,4 +1,4 @@
-//! Swift.
+//! The grammar of Swift, and the rules that find its definitions.
 
 use tree_sitter::Node;
 

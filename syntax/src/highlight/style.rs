@@ -1,4 +1,4 @@
-//! The categories of tokens.
+//! The token categories that syntax highlighting distinguishes.
 
 use std::ops::Range;
 

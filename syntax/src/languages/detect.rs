@@ -3,7 +3,7 @@
 use super::table::TABLE;
 use super::{Language, base_name, heuristics, modeline, shebang};
 
-/// Languages that are preferred to rarer ones with the same extension if no rule decides, the most common first.
+/// Common languages, the most common first. They win over others with the same extension if no rule decides.
 const COMMON: [&str; 30] = [
     "JavaScript",
     "Python",

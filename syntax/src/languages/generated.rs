@@ -112,7 +112,7 @@ fn has_mark(name: &[u8], content: &[u8]) -> bool {
         || has_end(&[".yml"]) && is_cassette(content)
 }
 
-/// Returns whether the file is a recording of the VCR library, which the last line but one indicates.
+/// Returns whether the file is a recording of the VCR library, which its second-to-last line shows.
 fn is_cassette(content: &[u8]) -> bool {
     let tail = &content[content.len().saturating_sub(512)..];
     let line = tail.rsplit(|&byte| byte == b'\n').nth(1);

@@ -12,8 +12,8 @@ static DATA: &str = include_str!("data/heuristics.json");
 
 static BLOCKS: LazyLock<Blocks> = LazyLock::new(|| Blocks::parse(DATA));
 
-/// Number of bytes that the rules examine. Linguist examines 50 KiB, but this runs for every header file of a
-/// repository, and only files with a very long preface differ.
+/// Number of bytes that the rules examine. Linguist examines 50 KiB, but the rules run for every header file of a
+/// repository, and the result differs only for files with a very long preface.
 const MAX_EXAMINED: usize = 16 * 1024;
 
 #[derive(Deserialize)]

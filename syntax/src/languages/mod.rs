@@ -121,7 +121,6 @@ impl std::fmt::Display for Language {
     }
 }
 
-/// Returns the part of `path` after its last slash.
 #[inline]
 #[must_use]
 pub fn base_name(path: &[u8]) -> &[u8] {

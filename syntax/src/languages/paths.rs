@@ -56,7 +56,7 @@ const TEST_FOLDERS: [&[u8]; 16] = [
     b"__mocks__",
     b"__snapshots__",
 ];
-/// Endings of the names of such folders, as in `Server.Tests/` and `http-tests/`.
+/// Suffixes of test folders, as in `Server.Tests/` and `http-tests/`.
 const TEST_FOLDER_ENDS: [&[u8]; 8] = [
     b".test",
     b".tests",
@@ -82,7 +82,7 @@ const TEST_ENDS: [&[u8]; 10] = [
 ];
 /// Endings of the names of test classes, for languages that name a file after its class.
 const TEST_CLASS_ENDS: [&[u8]; 5] = [b"Test", b"Tests", b"TestCase", b"Spec", b"IT"];
-/// Extensions of these languages.
+/// Extensions of the languages that name a file after its class.
 const CLASS_EXTENSIONS: [&[u8]; 9] =
     [b"java", b"kt", b"kts", b"scala", b"groovy", b"cs", b"swift", b"php", b"vb"];
 

@@ -39,7 +39,7 @@ fn file_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
-/// Returns the interpreter to which a shell script passes itself, an old alternative to `env`.
+/// Returns the interpreter in `exec interpreter "$0"`, an old alternative to `#!/usr/bin/env`.
 fn executed(content: &[u8]) -> Option<&str> {
     let lines = content.split(|&byte| byte == b'\n').take(EXEC_LINES);
     for line in lines.filter_map(|line| std::str::from_utf8(line).ok()) {

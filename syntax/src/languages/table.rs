@@ -20,7 +20,7 @@ pub(super) struct Entry {
 #[derive(Default)]
 pub(super) struct Table {
     pub(super) entries: Vec<Entry>,
-    /// By name and alias, folded.
+    /// Keyed by names and aliases, after [`folded`].
     pub(super) by_name: HashMap<String, Language>,
     /// By extension in lower case, with its dot.
     pub(super) by_extension: HashMap<String, Vec<Language>>,

@@ -27,25 +27,25 @@ pub trait Files {
     fn repository(&self, root: u32) -> String;
 }
 
-/// Conditions that a file must all meet. Case matters.
+/// Conditions that a file must meet. All comparisons are case-sensitive.
 #[derive(Clone, Copy, Debug)]
 pub struct Search<'a> {
     pub near: &'a FileId,
-    /// Search the other repositories instead of that of `near`.
+    /// Whether to search all other repositories instead of the repository of `near`.
     pub everywhere: bool,
-    /// The name of one of the file's symbols.
+    /// The file must define a symbol with this name.
     pub defines: Option<&'a str>,
-    /// The kinds that this symbol can have.
+    /// The allowed kinds of the symbol in `defines`.
     pub kinds: Kinds,
-    /// A whole word of the file.
+    /// The file must contain this whole word.
     pub mentions: Option<&'a str>,
     pub paths: &'a Paths,
-    /// Without dots. Any file matches an empty list.
+    /// File extensions without the dot. An empty list allows any file.
     pub extensions: &'static [&'static str],
     pub limit: usize,
 }
 
-/// A condition on the kind of a symbol. It only saves reading: a search may ignore it.
+/// A condition on the kind of a symbol. It is only an optimisation, which a search may ignore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Kinds {
     Any,
@@ -55,7 +55,7 @@ pub enum Kinds {
 }
 
 impl Kinds {
-    /// What a name after `struct` and similar keywords of C can be, the most common first.
+    /// The kinds that a name after `struct` or a similar C keyword can have, the most common first.
     pub const TAGS: [SymbolKind; 4] =
         [SymbolKind::Struct, SymbolKind::Enum, SymbolKind::Union, SymbolKind::Class];
 
@@ -78,7 +78,7 @@ pub enum Paths {
     Folder(String),
     /// In this folder, at any depth.
     Under(String),
-    /// The last whole components are one of these.
+    /// The path ends with one of these, at a component boundary.
     Suffix(Vec<String>),
     /// Directly in a folder with these last components.
     FolderSuffix(String),
@@ -161,7 +161,7 @@ pub(super) fn join(folder: &str, rest: &str) -> String {
     if folder.is_empty() { rest.to_owned() } else { format!("{folder}/{rest}") }
 }
 
-/// Returns the folder in front of the last components `end`, if the path has them.
+/// Returns `path` without its trailing components `end`, or `None` if it does not end with them.
 pub(super) fn before<'a>(path: &'a str, end: &str) -> Option<&'a str> {
     let start = path.strip_suffix(end)?;
     if start.is_empty() { Some(start) } else { start.strip_suffix('/') }
@@ -185,7 +185,7 @@ pub(super) fn relative(folder: &str, path: &str) -> Option<String> {
     Some(components.join("/"))
 }
 
-/// Whether a path names a system or processor other than Linux on x86-64, whose definitions come first.
+/// Whether a path names a system or processor other than Linux on x86-64. Definitions in such files rank lower.
 pub(super) fn is_for_other_platform(path: &str) -> bool {
     const PLATFORMS: &[&str] = &[
         "386",

@@ -1,11 +1,11 @@
-//! Finds the definition that a name means, and tells its uses from those of others with the same name.
+//! Resolves a name to its definition, and separates the references to that definition from other uses of the name.
 //!
 //! Nothing is indexed for this. A [`Resolver`] asks its caller's [`Files`] for the few files that one request needs.
 //!
 //! 1. `model` describes a file in terms that all languages share: scopes, bindings and expressions.
-//! 2. `languages` has one file a language, which reads a syntax tree into a `builder` and says where imports lead.
+//! 2. `languages` has one reader per language, which reads a syntax tree into a `builder` and resolves imports.
 //!    `preludes` has the signatures of each standard library's containers, in the language itself.
-//! 3. `parse` runs a language's reader. Words that no reader knows, and all words of other languages, are guesses.
+//! 3. `parse` runs a language's reader. Words that it skips, and all words of other languages, are matched by name.
 //! 4. `resolver` looks names up and infers types, for all languages alike.
 
 mod builder;

@@ -18,8 +18,8 @@ pub(crate) const ROOT: ScopeId = 0;
 pub(crate) const UNKNOWN: ExprId = 0;
 pub(crate) const EXTERNAL: ExprId = 1;
 
-/// Members by which preludes describe operators: the element in a loop, the result of a subscript, the key of a map,
-/// and the value inside a promise or result.
+/// Names of the pseudo-members by which preludes describe operators: the element in a loop, the result of a subscript,
+/// the key of a map, and the value inside a promise or result.
 pub(crate) const ITEM: &str = "__item";
 pub(crate) const INDEX: &str = "__index";
 pub(crate) const KEY: &str = "__key";
@@ -27,7 +27,7 @@ pub(crate) const INNER: &str = "__inner";
 /// The member with the signature of a function type that is written as an interface.
 pub(crate) const CALL: &str = "__call";
 
-/// A set of namespaces. A name can mean a binding if they share one.
+/// A set of namespaces. A name can refer to a binding only if their sets intersect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Space(u8);
 
@@ -63,14 +63,14 @@ impl BitOr for Space {
 pub(crate) struct Key {
     pub(crate) name: NameId,
     pub(crate) space: Space,
-    /// The number of arguments, if it is called.
+    /// The number of arguments, if the name is called.
     pub(crate) arguments: Option<u8>,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum Expr {
     Unknown,
-    /// Of a type that the indexed code does not define, such as a number.
+    /// A value whose type the indexed code does not define, such as a number.
     External,
     Name {
         key: Key,
@@ -85,7 +85,7 @@ pub(crate) enum Expr {
     Defined(BindingId),
     /// A word whose syntax is not known.
     Guess(ExprId),
-    /// The first if it is known, and otherwise the second.
+    /// The first expression if it resolves, and otherwise the second.
     Or(ExprId, ExprId),
     Union(Box<[ExprId]>),
     Tuple(Box<[ExprId]>),
@@ -117,7 +117,7 @@ pub(crate) enum Expr {
         callee: ExprId,
         index: u32,
     },
-    /// A part of a value that a pattern takes apart, such as `x` in `Some(x)`.
+    /// A part of a value that a pattern destructures, such as `x` in `Some(x)`.
     Part {
         constructor: ExprId,
         of: ExprId,
@@ -162,7 +162,7 @@ pub(crate) struct Scope {
     pub(crate) is_mixin: bool,
     pub(crate) type_parameters: Vec<BindingId>,
     pub(crate) bases: Vec<ExprId>,
-    /// Modules and types of which all names are imported.
+    /// Modules and types that are imported with a wildcard.
     pub(crate) globs: Vec<ExprId>,
 }
 
@@ -175,11 +175,11 @@ impl Scope {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     Definition,
-    /// Its definition is elsewhere, as with a prototype.
+    /// The name is defined elsewhere, as with a prototype.
     Declaration,
-    /// An alias of its value.
+    /// The name is an alias for the binding's `value`.
     Import,
-    /// Its value is its bound.
+    /// The binding's `value` is the bound of the type parameter.
     TypeParameter,
 }
 
@@ -189,19 +189,19 @@ pub(crate) struct Binding {
     /// `None` if the name is not written, as with a default export.
     pub(crate) start: Option<u32>,
     pub(crate) scope: ScopeId,
-    /// Zero if it is visible in its whole scope.
+    /// Byte offset from which the name is visible; zero for the whole scope.
     pub(crate) visible_from: u32,
     pub(crate) kind: Option<SymbolKind>,
     pub(crate) space: Space,
     pub(crate) role: Role,
-    /// Whether other files cannot see it.
+    /// Whether the name is hidden from other files.
     pub(crate) is_private: bool,
     pub(crate) value: ExprId,
-    /// The scope with its type parameters.
+    /// The scope that holds the binding's type parameters.
     pub(crate) generics: Option<ScopeId>,
 }
 
-/// A name in the text. One place can have several, as `x` in `Point { x }`; the first is what a click means.
+/// A name in the text. One position can have several occurrences, as `x` in `Point { x }`; a click resolves the first.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Occurrence {
     pub(crate) start: u32,
@@ -225,17 +225,17 @@ pub struct ParsedFile {
     pub(crate) includes: Vec<String>,
     /// The package that a manifest or a package clause names.
     pub(crate) package: Option<String>,
-    /// Whether a build constraint leaves it out on Linux on x86-64.
+    /// Whether a build constraint excludes the file on Linux on x86-64.
     pub(crate) is_for_other_platform: bool,
 }
 
 impl ParsedFile {
-    /// Returns the approximate bytes of memory that it takes.
+    /// Returns the approximate memory use in bytes.
     #[must_use]
     pub fn size(&self) -> usize {
-        /// A name's counters, its entries in both tables, and the allocator's share.
+        /// Bytes per name for its reference counts, its entries in both tables, and allocator overhead.
         const NAME_OVERHEAD: usize = 72;
-        /// The average of the lists that an expression owns.
+        /// Average bytes per expression for the lists that it owns.
         const EXPR_OVERHEAD: usize = 8;
         let texts =
             self.names.iter().map(|it| it.len()).chain(self.includes.iter().map(String::len));

@@ -1,4 +1,4 @@
-//! Builds the model of a file: with its language's reader, and from its words and symbols where that knows nothing.
+//! Builds the model of a file with its language's reader. Symbols and plain words fill in the names that it misses.
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
@@ -69,7 +69,7 @@ fn text<'a>(content: &'a [u8], range: &Range<u32>) -> Option<&'a str> {
     std::str::from_utf8(bytes).ok().filter(|_| is_name)
 }
 
-/// Defines the symbols that the reader has missed. They replace what it took their names for.
+/// Defines the symbols that the reader has missed, and removes the occurrences that it recorded for their names.
 fn add_symbols(builder: &mut Builder<'_>, content: &[u8], symbols: &[Symbol]) {
     let file = &builder.file;
     let defined: HashMap<_, _> =
@@ -77,7 +77,7 @@ fn add_symbols(builder: &mut Builder<'_>, content: &[u8], symbols: &[Symbol]) {
     let has_namespaces = file.rules.has_namespaces;
     let is_missed = |it: &&Symbol| match it.kind {
         SymbolKind::Impl => false,
-        // Readers take these for uses.
+        // Readers record these names as uses, not as definitions.
         SymbolKind::Constructor | SymbolKind::Namespace if has_namespaces => false,
         _ => !defined.contains_key(&it.name.start),
     };

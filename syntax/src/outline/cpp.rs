@@ -16,7 +16,7 @@ use super::words;
 use crate::symbols::Symbol;
 use statement::{Statement, Token};
 
-/// C++ for the grammar, and the macros that were found on the way.
+/// C++ that is prepared for the grammar, and the macros that were found while preparing it.
 pub(crate) struct Blanked {
     /// Has the length of the content.
     pub(crate) text: Vec<u8>,
@@ -110,7 +110,7 @@ impl Pass<'_> {
             let Some(text) = self.text.get_mut(string.start as usize..string.end as usize) else {
                 continue;
             };
-            // The others are in parts that were blanked.
+            // A string that starts with a space was already blanked.
             if text.len() > 2 && text[0] != b' ' {
                 text.fill(b' ');
                 text[..2].fill(b'"');
@@ -337,7 +337,7 @@ impl Pass<'_> {
         }
     }
 
-    /// Whether `next` is the name of the enclosing class. A macro before it is not a type.
+    /// Whether `next` is the name of the enclosing class. A macro before a constructor cannot be a return type.
     fn is_constructor(&self, next: Span) -> bool {
         match self.scopes.last() {
             Some(Scope::Named(name)) => self.of(*name) == self.of(next),
@@ -345,7 +345,7 @@ impl Pass<'_> {
         }
     }
 
-    /// Whether it is `operator bool`, which has no type before it either.
+    /// Whether `next` starts a conversion such as `operator bool`, which has no return type.
     fn is_conversion(&self, next: Span) -> bool {
         let rest = self.lexer.rest().trim_ascii_start();
         self.of(next) == b"operator" && rest.first().is_some_and(|&byte| is_word(byte))

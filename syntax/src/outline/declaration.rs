@@ -165,7 +165,7 @@ pub(super) fn drop_old_style_parameter(content: &[u8], tokens: &mut Vec<Token>) 
     is_parameter
 }
 
-/// Returns the arguments in order. Those that are not single words are empty.
+/// Returns the arguments in order. An argument that is not a single word gets an empty span.
 pub(super) fn arguments(content: &[u8], parens: Span) -> impl Iterator<Item = Span> {
     let inside = Span { start: parens.start + 1, end: parens.end.saturating_sub(1) };
     let mut start = inside.start;
@@ -307,7 +307,7 @@ struct Declarator {
     has_parameters: bool,
 }
 
-/// Returns the name in one declarator. In the first one, it follows the type.
+/// Returns the name in one declarator. The tokens of a statement's first declarator begin with the type.
 fn declarator(context: &Context<'_>, tokens: &[Token], has_type: bool) -> Option<Declarator> {
     let mut names = Names::new(context.content, has_type);
     let mut index = 0;
@@ -359,7 +359,7 @@ fn named_by_macro(content: &[u8], word: Span, parens: Span) -> Option<Span> {
     argument(content, parens, words::function_argument(text, count))
 }
 
-/// Whether it is `(*name)`, not `(*name(int))`, which is a function.
+/// Whether the parentheses are a plain `(*name)`. `(*name(int))` declares a function instead.
 fn is_plain_pointer(content: &[u8], parens: Span) -> bool {
     let text = parens.of(content);
     is_pointer(content, parens) && memchr::memchr_iter(b'(', text).count() == 1

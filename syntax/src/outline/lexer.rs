@@ -3,11 +3,11 @@
 use super::output::Span;
 use crate::symbols::{Symbol, SymbolKind};
 
-/// A token, as far as the outline needs it.
+/// A token, with only the distinctions that the outline needs.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Lexed {
     Word(Span),
-    /// A string.
+    /// A string literal.
     Text(Span),
     Byte(u8, u32),
 }
@@ -48,7 +48,7 @@ pub(super) struct Lexer<'a> {
     conditionals: Vec<Conditional>,
     macros: Vec<Symbol>,
     max_macros: usize,
-    /// Ranges that include the prefixes.
+    /// The raw string literals, including their prefixes.
     raw_strings: Vec<Span>,
     unclosed: u32,
     /// Braces could not be counted, so a body ends with a brace at the start of a line.
@@ -59,7 +59,7 @@ pub(super) struct Lexer<'a> {
 /// The longest prefix of a raw string: `u8R`.
 const MAX_PREFIX: usize = 3;
 
-/// Bytes that have no meaning within a group.
+/// Bytes that can be skipped while looking for a group's closing bracket.
 static PLAIN: [bool; 256] = {
     let mut plain = [true; 256];
     let special = b"{}()[]\"'/\n";
@@ -124,7 +124,6 @@ impl<'a> Lexer<'a> {
         position(self.content.len().saturating_sub(1))
     }
 
-    /// Position of the next byte.
     pub(super) fn position(&self) -> u32 {
         position(self.at.min(self.content.len()))
     }

@@ -1,5 +1,5 @@
-//! The outline of a C file: its declarations as plain C, without the parts that the grammar cannot parse or that take
-//! it long.
+//! The outline of a C file: its declarations as plain C, without the parts that the grammar parses slowly or not at
+//! all.
 //!
 //! Real C cannot be parsed without its preprocessor. Attributes are macros before, between and after the words of a
 //! declaration, branches of `#if` each contain half a function, and `DEFINE_MUTEX(name)` hides a definition. Besides,
@@ -93,7 +93,7 @@ struct Builder<'a> {
 
 /// Limit on nested structs. Deeper ones are skipped.
 const MAX_SCOPES: usize = 256;
-/// A longer statement is not C.
+/// Limit on the tokens of a statement. Real C code stays below it.
 const MAX_TOKENS: usize = 4096;
 /// A function with more parameters is not declared in the old style.
 const MAX_PARAMETERS: usize = 32;

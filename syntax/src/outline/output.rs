@@ -28,7 +28,7 @@ struct Piece {
     at: u32,
     /// Start in the content.
     source: u32,
-    /// Whether it is a copy. Otherwise, all of it stands for the byte at `source`.
+    /// Whether the part was copied from the content. If not, all its bytes map to the byte at `source`.
     verbatim: bool,
 }
 

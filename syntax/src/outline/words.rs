@@ -144,8 +144,8 @@ pub(super) fn member_argument(word: &[u8]) -> Option<usize> {
     defines.then_some(0)
 }
 
-/// Like [`defined_argument`], for macros with a body: `SYSCALL_DEFINE3(read, …) {`. Those of tests and methods name the
-/// suite or class first, but `BOOST_FIXTURE_TEST_CASE(name, fixture)` does not.
+/// Like [`defined_argument`], for macros with a body: `SYSCALL_DEFINE3(read, …) {`. Macros for tests and methods take
+/// the suite or class as their first argument, except `BOOST_FIXTURE_TEST_CASE(name, fixture)`.
 pub(crate) fn function_argument(word: &[u8], arguments: usize) -> usize {
     let names_owner = contains(word, b"TEST") && !contains(word, b"TEST_CASE")
         || contains(word, b"BENCHMARK")

@@ -38,7 +38,7 @@ pub(super) const SYNTAXES: &[Syntax] = &[
             section(Interface, r"@protocol\s+NAME\s*(?:<|$)"),
             end(r"@end\b"),
             line(Property, r"@property\s*(?:\([^)]*\))?.*[\s*]NAME\s*;"),
-            // With a body. The others are prototypes.
+            // Requires a body, which excludes prototypes.
             line(
                 Method,
                 r"[-+]\s*(?:\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)\s*)?NAME(?:[^;{]*$|[^;{]*\{)",

@@ -34,7 +34,7 @@ pub(super) struct Lines<'a> {
     at: usize,
     /// End of the comment in which the next line starts.
     comment_end: usize,
-    /// For each entry of `comments.block`, whether no such end follows.
+    /// For each entry of `comments.block`, whether the rest of the text is known to lack its closing delimiter.
     unterminated: Vec<bool>,
     /// Bytes with which a comment or string can start.
     special: [bool; 256],
@@ -124,7 +124,8 @@ impl<'a> Lines<'a> {
             let inside = at + start.len();
             match memmem::find(&self.content[inside..], end.as_bytes()) {
                 Some(found) => return Some(inside + found + end.len()),
-                // Without an end, it is not a comment. Nor is any later one, so its end need not be searched for.
+                // An unterminated comment is ordinary text. Later ones are unterminated too, which saves their
+                // searches.
                 None => self.unterminated[number] = true,
             }
         }

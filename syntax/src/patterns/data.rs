@@ -12,7 +12,7 @@ pub(super) const SYNTAXES: &[Syntax] = &[
         languages: &["SQL", "PLSQL", "PLpgSQL", "TSQL", "SQLPL", "HiveQL"],
         comments: Comments { line: &["--"], block: &[("/*", "*/")], quotes: "'" },
         ignore_case: true,
-        // With an optional schema, and in the quotes of any database.
+        // A name with an optional schema, in the quoting style of any database.
         name: r#"(?:["`\[]?([\w$#@]+)["`\]]?\s*\.\s*)*["`\[]?([\w$#]+)"#,
         declarations: &[
             line(Struct, r"create\s+(?:[\w=.`@%']+\s+){0,4}?table\s+(?:if\s+not\s+exists\s+)?NAME"),
@@ -34,7 +34,7 @@ pub(super) const SYNTAXES: &[Syntax] = &[
                 Variable,
                 r"create\s+(?:\w+\s+){0,3}?(?:index|sequence|synonym)\s+(?:concurrently\s+)?(?:if\s+not\s+exists\s+)?NAME",
             ),
-            // In a package.
+            // A routine inside a package.
             line(Function, r"(?:static\s+|member\s+)?(?:function|procedure)\s+NAME"),
         ],
         ..PLAIN
@@ -120,7 +120,7 @@ pub(super) const SYNTAXES: &[Syntax] = &[
         declarations: &[
             margin(Macro, r"define\s+NAME"),
             margin(Variable, r"(?:(?:export|override)\s+)*NAME\s*(?:[:+?!]|::)?="),
-            // In a condition. Assignments in a shell have no blanks.
+            // An indented assignment in a conditional. The required blanks exclude shell assignments in recipes.
             line(Variable, r"(?:(?:export|override)\s+)*NAME\s+(?:[:+?!]|::)?=\s"),
             // Excludes special targets such as `.PHONY`.
             margin(Function, r"([\w/%+-][\w./%+-]*)(?:\s+[\w./%+-]+)*\s*(?:::?|&:)(?:[^=:]|$)"),

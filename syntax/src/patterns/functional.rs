@@ -83,7 +83,7 @@ pub(super) const SYNTAXES: &[Syntax] = &[
                 (Field, r"[^{]*\{\s*([a-z_][\w']*)\s*::"),
             ]),
             member(EnumMember, r"([A-Z][\w']*)\s*::"),
-            // By its type signature or its equation.
+            // A function is found by its type signature or by its equation.
             margin(Function, r"([a-z_][\w']*)(?:\s*,\s*[\w']+)*\s*::"),
             margin(Function, r"([a-z_][\w']*)(?:\s+[^=|]*)?=(?:[^=>]|$)"),
         ],
@@ -183,7 +183,7 @@ pub(super) const SYNTAXES: &[Syntax] = &[
     Syntax {
         languages: &["Clojure", "Hy", "Janet"],
         comments: Comments { line: &[";"], block: &[], quotes: "\"" },
-        // With optional metadata before it: `^:private`.
+        // The name may follow metadata such as `^:private`.
         name: r#"(?:\^\S+\s+)*([^\s()\[\]{}"]+)"#,
         declarations: &[
             section(Namespace, r"\(ns\s+NAME"),

@@ -99,7 +99,7 @@ pub(crate) struct Declaration {
 /// Patterns for further symbols in a line. Each is matched repeatedly, starting after the last name.
 type Extra = &'static [(SymbolKind, &'static str)];
 
-/// Position of a declaration, which determines what belongs to it.
+/// Where a declaration can stand, which determines the lines that belong to it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Position {
     /// On any line, starting at its first non-blank character. More indented lines belong to it.
@@ -308,7 +308,7 @@ struct Collector<'a> {
     scopes: Vec<Scope>,
     /// Column of the last list without a name, until a declaration outside of it.
     list: Option<usize>,
-    /// Variables that were already assigned, and functions with several clauses.
+    /// Column of the open anonymous list. The first declaration outside of the list resets it.
     seen: HashSet<(Option<u32>, SymbolKind, &'a [u8])>,
     /// Owners of names that are defined outside of them, such as `Account` in `Account:close`.
     owners: HashMap<&'a [u8], u32>,
@@ -435,8 +435,8 @@ impl<'a> Collector<'a> {
         }
     }
 
-    /// Returns the type or table to which a name belongs that is defined outside of it. Adds a symbol for it if the
-    /// file has none.
+    /// Returns the owner of a name that is defined outside of it, such as `Account` in `Account:close`. Adds a symbol
+    /// for the owner if the file has none.
     fn owner(
         &mut self,
         name: std::ops::Range<usize>,

@@ -1,4 +1,4 @@
-//! Kinds of symbols.
+//! The kinds of definitions, with their names and the numbers that indexes store.
 
 macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident = $number:literal, $name:literal;)*) => {
@@ -97,14 +97,14 @@ impl SymbolKind {
         Self::ALL.iter().copied().find(|kind| kind.as_str() == name)
     }
 
-    /// Whether it can be called. Variables inside are local.
+    /// Whether symbols of this kind can be called. Variables inside them are local.
     #[inline]
     #[must_use]
     pub const fn is_callable(self) -> bool {
         matches!(self, Self::Function | Self::Method | Self::Constructor)
     }
 
-    /// Whether it is a type or extends one. Functions inside are methods.
+    /// Whether symbols of this kind define or extend a type. Functions inside them are methods.
     #[inline]
     #[must_use]
     pub const fn is_type(self) -> bool {

@@ -9,9 +9,9 @@ use super::visitor::Visitor;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Children {
     Visit,
-    /// Variables among them are local.
+    /// Visit the children, and treat their variables as local.
     VisitLocal,
-    /// They are members of this symbol.
+    /// Visit the children as members of this symbol.
     VisitIn(u32),
     Skip,
 }

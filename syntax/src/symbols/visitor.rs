@@ -233,8 +233,8 @@ impl<'a> Visitor<'a> {
         Some(index)
     }
 
-    /// Returns the type to which a definition outside of it belongs. If the file does not define the type, adds a
-    /// symbol of kind [`SymbolKind::Impl`] for it once.
+    /// Returns the symbol of the type that owns an out-of-line definition, such as `Type` in `Type::name`. If the file
+    /// does not define the type, adds a symbol of kind [`SymbolKind::Impl`] for it once.
     pub(crate) fn type_of(&mut self, name: Node<'_>, extent: Node<'_>) -> Option<u32> {
         match self.types.get(self.text(name)) {
             Some(&index) => Some(index),

@@ -47,7 +47,7 @@ fn comments_strings_and_keywords_have_no_names() {
     assert!(ParsedFile::parse(go, &vec![b' '; MAX_FILE_BYTES + 1]).is_err());
 }
 
-/// Test threads have the 2 MiB of stack that the server's have.
+/// Test threads have 2 MiB of stack, like the server's threads.
 #[test]
 fn deep_and_cyclic_code_is_answered() {
     const DEPTH: usize = 3000;

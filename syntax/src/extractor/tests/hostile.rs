@@ -99,7 +99,7 @@ fn deep_nesting_does_not_exhaust_the_stack() {
     for language in each_language() {
         for open in ["(", "[", "{", "a(", "#if 1\n"] {
             let code = open.repeat(100_000);
-            // Success does not matter here.
+            // The call must return, with or without an error.
             let _ = extractor.extract(language, code.as_bytes(), &limits);
         }
     }
@@ -115,7 +115,7 @@ fn a_deep_tree_is_walked() {
     assert_eq!(found.unwrap().len(), 2);
 }
 
-/// The file is larger than those that people write, and takes longer than a time limit would allow.
+/// The file is larger than any handwritten one. A limit on elapsed time would refuse it; the limit on steps must not.
 #[test]
 fn a_large_file_has_all_its_definitions() {
     let code: String = (0..60_000)
@@ -185,7 +185,7 @@ fn pathological_c_takes_bounded_time() {
     }
 }
 
-/// The same for Rust, whose macros are opened before parsing.
+/// Rust macros are unwrapped before parsing, outside the limit on work, so unwrapping must take linear time.
 #[test]
 fn pathological_rust_takes_bounded_time() {
     let inputs = [

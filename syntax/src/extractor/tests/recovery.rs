@@ -213,14 +213,14 @@ fn definitions_around_a_conflict() {
     ] {
         let found = symbols(language, &code);
         let name = |symbol: &String| symbol.rsplit(['.', ' ']).next().unwrap().to_owned();
-        // It does not matter how the conflict markers are parsed.
+        // The test accepts any parse of the conflict markers.
         let names: Vec<_> =
             found.iter().map(name).filter(|name| in_class.contains(&&**name)).collect();
         assert_eq!(names, expected, "{language}: {found:?}");
     }
 }
 
-/// Errors without an end, each of which could start another search.
+/// Unterminated constructs, each of which could start another scan to the end of the file.
 #[test]
 fn pathological_syntax_errors_take_bounded_time() {
     let mut extractor = Extractor::new();
@@ -235,7 +235,7 @@ fn pathological_syntax_errors_take_bounded_time() {
         let language = Language::from_name(language).unwrap();
         let code = part.repeat(5_000);
         let before = hostile::processor_time();
-        // Whether this is too much work depends on the grammar.
+        // Some grammars exceed the limit on work here, so either result is accepted.
         let _ = extractor.extract(language, code.as_bytes(), &Limits::default());
         let time = hostile::processor_time() - before;
         assert!(time < std::time::Duration::from_secs(5), "{language} {part:?} {time:?}");

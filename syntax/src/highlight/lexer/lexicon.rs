@@ -80,7 +80,7 @@ pub struct LineRule {
 
 #[derive(Clone, Default)]
 pub struct Lexicon {
-    /// Those with longer opening delimiters come first.
+    /// Sorted by the length of the opening delimiter, longest first.
     pub spans: Vec<Span>,
     pub lines: Vec<LineRule>,
     pub sigils: Vec<(u8, Style)>,

@@ -19,7 +19,7 @@ use lexicon::{LEXICONS, Lexicon};
 
 /// Larger texts, in bytes, get no colours.
 const MAX_COLOURED: usize = 4 << 20;
-/// Languages within languages, such as CSS in HTML in Markdown.
+/// Limit on the nesting of embedded languages, such as CSS in HTML in Markdown.
 const MAX_DEPTH: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,7 +92,7 @@ impl<'a> Lexer<'a> {
         self.at = end;
     }
 
-    /// The text reads as if line feeds surrounded it.
+    /// Returns a line feed for positions outside the text.
     fn byte(&self, at: usize) -> u8 {
         self.text.get(at).copied().unwrap_or(b'\n')
     }

@@ -6,7 +6,7 @@ use super::*;
 /// How often the lexer may read a byte: once for each kind of span that is left open, and at each depth.
 const MAX_READS_PER_BYTE: usize = 40;
 
-/// Returns the coloured pieces as `class text`, parted by `|`.
+/// Returns the coloured pieces as `class text`, separated by `|`.
 fn coloured(language: &str, text: &str, extent: Extent) -> String {
     let pieces = colours(language, text.as_bytes(), extent).into_iter();
     let pieces = pieces.map(|(range, style)| format!("{} {}", style.class(), &text[range]));

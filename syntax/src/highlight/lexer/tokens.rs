@@ -11,7 +11,7 @@ use crate::highlight::style::Style;
 const MAX_KEYWORD: usize = 32;
 /// Bytes of the longest character literal, `'\u{10ffff}'`.
 const MAX_CHARACTER: usize = 12;
-/// Words that a type's name follows.
+/// Keywords that are followed by the name of a type.
 const BEFORE_TYPES: [&[u8]; 9] =
     [b"struct", b"union", b"enum", b"class", b"interface", b"trait", b"impl", b"new", b"extends"];
 
@@ -82,11 +82,11 @@ impl Lexer<'_> {
         let before = self.before(self.at);
         self.has_at(self.at, &span.open)
             && match &span.open[..] {
-                // `$#` and `a#b`
+                // `#` starts no comment in `$#` or `a#b`.
                 b"#" => before.is_ascii_whitespace(),
-                // URLs
+                // `//` starts no comment in a URL.
                 b"//" => before != b':',
-                // Apostrophes, and transposed matrices
+                // `'` starts no string as an apostrophe, or as the operator that transposes a matrix.
                 b"'" if span.style == Style::String => {
                     !is_word(before) || self.lexicon.has(Flag::Prefixes)
                 }
@@ -204,7 +204,7 @@ impl Lexer<'_> {
         self.lexicon.words.get(&*lower).copied()
     }
 
-    /// `==`, `::` and `://` follow no key.
+    /// Whether a key separator follows `end`. `==`, `::` and `://` are not separators.
     fn is_before_key_mark(&self, end: usize) -> bool {
         if self.lexicon.keys.is_empty() {
             return false;

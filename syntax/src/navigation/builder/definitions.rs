@@ -71,7 +71,7 @@ impl Builder<'_> {
         binding
     }
 
-    /// Defines a variable, or uses it if the current scope has it. It keeps its first known value.
+    /// Defines a variable, or records a use if the current scope already has it. The first known value is kept.
     pub(crate) fn assign<'t>(&mut self, name: impl MaybeNode<'t>, space: Space, value: ExprId) {
         match self.declared(self.text(name)).filter(|&it| self.file.binding(it).space.meets(space))
         {
@@ -85,7 +85,7 @@ impl Builder<'_> {
         }
     }
 
-    /// Handles an assignment to a field of `self`, which defines it unless the enclosing type has it.
+    /// Handles an assignment to a field of `self`. Defines the field unless the enclosing type already has it.
     pub(crate) fn assign_field<'t>(
         &mut self,
         name: impl MaybeNode<'t>,
@@ -105,7 +105,7 @@ impl Builder<'_> {
         });
     }
 
-    /// Makes a name stand for what `value` means. The reader records the name's occurrence.
+    /// Makes `name` an alias for `value`. The caller must record the name's occurrence.
     pub(crate) fn alias(&mut self, name: &str, value: ExprId) {
         let binding = self.bind(name, None, value);
         self.set_role(Some(binding), Role::Import);
@@ -187,7 +187,8 @@ impl Builder<'_> {
         }
     }
 
-    /// Adds a parameter, and returns its type: the declared one, or that which the function type `expected` gives it.
+    /// Adds a parameter and returns its type. Without a `declared` type, the type comes from the function type
+    /// `expected`.
     pub(crate) fn parameter(&mut self, declared: ExprId, expected: ExprId) -> ExprId {
         let index = self.functions.last().map_or(0, |(it, _)| it.parameters.len());
         let value = if declared == UNKNOWN { self.parameter_of(expected, index) } else { declared };
@@ -201,7 +202,7 @@ impl Builder<'_> {
         }
     }
 
-    /// Sets the type that the context expects of returned values, which is not the function's result.
+    /// Sets the type that the context expects of returned values. The function's result type stays unchanged.
     pub(crate) fn expect_result(&mut self, result: ExprId) {
         if let Some((_, expected)) = self.functions.last_mut() {
             *expected = result;
@@ -213,7 +214,7 @@ impl Builder<'_> {
         self.functions.last().map_or(self.scope, |(signature, _)| signature.scope)
     }
 
-    /// Reads a returned value. The first known one is the result of a function that declares none.
+    /// Reads a returned value. If the function declares no result type, the first known value determines it.
     pub(crate) fn read_result<'t>(&mut self, node: impl MaybeNode<'t>) -> ExprId {
         let value = self.read_as(node, self.functions.last().map_or(UNKNOWN, |it| it.1));
         self.signature(|it| it.result = if it.result == UNKNOWN { value } else { it.result });

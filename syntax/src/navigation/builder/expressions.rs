@@ -134,7 +134,7 @@ impl Builder<'_> {
         self.called(callee, &values)
     }
 
-    /// Like [`Builder::call`], where the number of arguments tells functions of one name apart.
+    /// Like [`Builder::call`], but records the number of arguments, which selects among overloads.
     pub(crate) fn counted_call<'t>(
         &mut self,
         callee: ExprId,

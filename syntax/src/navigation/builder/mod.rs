@@ -177,7 +177,7 @@ impl<'a> Builder<'a> {
         self.read(node.field(field))
     }
 
-    /// Reads a node of which the context expects a type, such as an argument.
+    /// Reads a node whose context expects a type, such as an argument.
     pub(crate) fn read_as<'t>(&mut self, node: impl MaybeNode<'t>, expected: ExprId) -> ExprId {
         self.expected = (node.into().map_or(0, |node| node.id()), expected);
         self.read(node)
@@ -262,7 +262,8 @@ impl<'a> Builder<'a> {
         self.current().name = Some(self.intern(name));
     }
 
-    /// Lets other files continue the current scope, under the name of the one around it and this one.
+    /// Lets other files add to the current scope. Its full name is that of the enclosing shared scope, followed by
+    /// `name`.
     pub(crate) fn share(&mut self, name: &str) {
         let outer = self.file.enclosing(self.scope).find_map(|it| self.file.scope(it).shared_as);
         let full = match outer.map(|outer| self.file.name(outer)) {

@@ -204,7 +204,7 @@ fn name(b: &mut Builder<'_>, of: Option<ExprId>, node: Option<Node<'_>>, space: 
     })
 }
 
-/// An array has the type of its elements, so a nested list has that of the list around it.
+/// Reads an initialiser list. An array is modelled by its element type, so a nested list has the type of the outer one.
 fn initializers(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     let of = b.expected(node);
     for part in node.parts() {
@@ -329,7 +329,8 @@ fn define_function(
         if let Some(class) = class {
             b.enter(ScopeKind::Extension(class));
         }
-        // Without a type, it is a constructor or a macro. That of GoogleTest makes a method of its first argument.
+        // A function without a type is a constructor or a macro. GoogleTest's macros define a method of the fixture in
+        // their first argument.
         if matches!(b.text(own), "TEST_F" | "TEST_P") {
             let fixture =
                 b.lookup(b.text(signature.field("parameters").first()), TYPE, node.start_byte());

@@ -1,4 +1,4 @@
-//! C#.
+//! Reads the scopes, bindings and expressions of C#.
 
 use tree_sitter::Node;
 

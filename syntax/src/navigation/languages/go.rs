@@ -215,7 +215,7 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
         "method_declaration" => method(b, node),
         "type_spec" | "type_alias" => type_spec(b, node),
         "const_declaration" => {
-            // A constant without a value repeats the one before.
+            // A constant without a value repeats the previous constant's value.
             node.parts().fold(UNKNOWN, |previous, spec| declare(b, spec, Constant, previous));
         }
         "var_spec" => _ = declare(b, node, Variable, UNKNOWN),
@@ -293,7 +293,7 @@ fn call(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     if matches!(b.text(node.field("function")), "new" | "make" | "append") {
         return b.read_each(arguments.parts()).first().copied().unwrap_or(UNKNOWN);
     }
-    // One call can give several arguments.
+    // In `f(g())`, the results of `g` can fill several parameters.
     if arguments.first().is("call_expression") {
         b.call(callee, arguments)
     } else {

@@ -1,4 +1,4 @@
-//! Java.
+//! Reads the scopes, bindings and expressions of Java.
 
 use tree_sitter::Node;
 
@@ -141,7 +141,8 @@ fn declaration(b: &mut Builder<'_>, node: Node<'_>) {
             b.variable(name, VALUE, value, node.field("body").map_or(0, |it| it.start_byte()));
             b.read_field(node, "body");
         }),
-        // A label can be a constant of the enum that is switched on, which stays a guess.
+        // A label can be a constant of the enum that is switched on. That enum is not resolved, so the label is a
+        // guess.
         "switch_label" if node.first().is("identifier") => {
             for label in node.parts() {
                 let (visible, constant) = (

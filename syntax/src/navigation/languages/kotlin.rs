@@ -251,7 +251,7 @@ fn function(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
                 b.read(part);
             }
         }
-        // Calls are not counted, because of defaults and trailing lambdas.
+        // Any number of arguments is accepted, because of default values and trailing lambdas.
         b.signature(|it| (it.optional, it.is_variadic) = (it.parameters.len(), true));
         for part in node.parts().skip_while(|it| Some(*it) != list).skip(1) {
             if is_type(&part) {

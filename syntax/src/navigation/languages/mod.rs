@@ -39,7 +39,7 @@ const ALL: &[&Rules] = &[
 const JVM_EXTENSIONS: &[&str] = &["java", "kt", "kts"];
 
 pub(crate) struct Rules {
-    /// The main language of each grammar that these rules read. The prelude is in the first.
+    /// The main language of each grammar that these rules read. The prelude is written in the first language.
     pub(crate) grammars: &'static [&'static str],
     /// The extensions of the files in which definitions are searched.
     pub(crate) extensions: &'static [&'static str],
@@ -51,23 +51,22 @@ pub(crate) struct Rules {
     pub(crate) members: Members,
     /// Where to search for blocks that add members to a type.
     pub(crate) extensions_reach: Reach,
-    /// The member that a call of a type runs.
+    /// The member that runs when a type is called, such as `__init__`.
     pub(crate) constructor: Option<&'static str>,
     /// Whether files share their top-level names, by namespace.
     pub(crate) has_namespaces: bool,
-    /// Whether a module hides the names around it.
+    /// Whether the names of enclosing scopes are invisible inside a module.
     pub(crate) has_closed_modules: bool,
-    /// Whether functions of one name in one scope are different functions.
     pub(crate) has_overloads: bool,
-    /// Whether external code hardly ever returns the types that it is given.
+    /// Whether to assume that calls and members of external code never yield a type of the indexed code.
     pub(crate) is_external_closed: bool,
     /// Whether all definitions are symbols, so that files that only mention a name need not be read.
     pub(crate) has_all_symbols: bool,
-    /// Files that are read to guess a definition by its name.
+    /// Maximum number of files that are read to guess a definition by its name.
     pub(crate) guessed_files: usize,
     /// Whether the first file sees the private names of the second.
     pub(crate) shares_private: fn(&FileId, &FileId) -> bool,
-    /// Finds the file of an imported module. Without one, the module is a package.
+    /// Finds the file of an imported module. If there is no such file, the module is treated as a package.
     pub(crate) import: fn(&mut Resolver<'_>, FileNo, &str) -> Option<FileNo>,
     pub(crate) package_member: fn(&mut Resolver<'_>, FileNo, &str, Query<'_>) -> Meaning,
     /// Looks for a name that no scope of its file has.
@@ -80,7 +79,7 @@ pub(crate) struct Rules {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Members {
     Nowhere,
-    /// In its body, but not in its methods.
+    /// In the type's body, but not in its methods.
     InBody,
     Implicit,
 }
@@ -116,7 +115,7 @@ const DEFAULT: Rules = Rules {
     inherited: None,
 };
 
-/// For every other language.
+/// The rules for languages without a reader.
 pub(super) static OTHER: Rules =
     Rules { members: Members::Implicit, global: |_, _, _| Meaning::Unknown, ..DEFAULT };
 

@@ -1,4 +1,4 @@
-//! PHP. The name of a variable is without its `$`, as a property is used without one.
+//! PHP. Variable names are stored without the `$`, because property accesses omit it.
 
 use tree_sitter::Node;
 
@@ -175,7 +175,7 @@ fn assign(b: &mut Builder<'_>, target: Option<Node<'_>>, value: ExprId) {
         }
         _ => {
             b.read(node);
-            // A property without a declared type has that of its first value.
+            // A property without a declared type gets the type of its first value.
             let class = b.enclosing_type().filter(|_| b.text(node.field("object")) == "$this");
             let property = class.and_then(|class| b.declared_in(class, b.text(node.field("name"))));
             b.change(property, |it| it.value = if it.value == UNKNOWN { value } else { it.value });

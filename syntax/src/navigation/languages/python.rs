@@ -196,7 +196,7 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) {
     }
 }
 
-/// Reads the names of a dotted module, each of which means the module up to it.
+/// Reads a dotted module path. In `a.b.c`, the name `b` refers to the module `a.b`.
 fn module(b: &mut Builder<'_>, node: Option<Node<'_>>) -> ExprId {
     let start = node.map_or(0, |it| it.start_byte());
     for name in node.part("dotted_name").or(node).parts().filter(|it| it.is("identifier")) {
@@ -336,7 +336,7 @@ fn bases(b: &mut Builder<'_>, node: Node<'_>) -> Vec<ExprId> {
         .parts()
         .map(|it| (b.text(it.field("value").unwrap_or(it)).to_owned(), it));
     let bases: Vec<_> = bases.collect();
-    // These have no members of interest, and would make every missing member look external.
+    // These base classes have no members of interest, and would make every missing member look external.
     let is_marker = |name: &str| {
         matches!(
             name.rsplit('.').next(),

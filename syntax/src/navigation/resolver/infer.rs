@@ -18,7 +18,7 @@ impl Resolver<'_> {
         if let Some(known) = self.values.get(&(file, expr)) {
             return known.clone();
         }
-        // An expression that depends on itself finds this.
+        // This placeholder ends the recursion for an expression that depends on itself.
         self.values.insert((file, expr), Value::Unknown);
         let interruptions = self.interruptions;
         let value = self.step(|it| it.evaluate(file, expr)).bounded();
@@ -80,7 +80,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// Takes a name from outside the indexed code for the prelude's, if that has it.
+    /// Resolves an expression. A name that the indexed code does not define is looked up in the prelude.
     fn meaning_or_builtin(&mut self, file: FileNo, expr: ExprId) -> Meaning {
         let parsed = self.parsed(file);
         let meaning = self.meaning(file, expr, None);
@@ -173,7 +173,7 @@ impl Resolver<'_> {
         self.value_of_hit(hit).substitute(&given)
     }
 
-    /// External code can return an indexed type only if it is given one.
+    /// Returns the result of calling external code, which can be an indexed type only if an argument is one.
     fn external_result(&mut self, file: FileNo, callee: &Value, arguments: &[ExprId]) -> Value {
         let is_external = |value: &Value| matches!(value, Value::External | Value::Package(..));
         let stays_external = is_external(callee)

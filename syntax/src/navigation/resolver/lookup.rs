@@ -16,7 +16,7 @@ use crate::navigation::model::{
 const MAX_HITS: usize = 16;
 /// Limit on the bases, and on the globs, of one scope that are followed.
 const MAX_BASES: usize = 64;
-/// A search in a namespace reads so many files at a time, until it has a definition.
+/// Number of files that a search in a namespace reads per batch, until it finds a definition.
 const FILES_AT_ONCE: usize = 3;
 
 #[derive(Clone, Copy)]
@@ -40,7 +40,7 @@ impl<'a> Query<'a> {
         if self.space == Space::TAG { Kinds::Tags } else { Kinds::NotFields }
     }
 
-    /// Whether the name is in no index, so that a search for it is useless.
+    /// Whether the name is a prelude's pseudo-member for an operator. No index contains such names.
     fn is_operator(self) -> bool {
         [ITEM, INDEX, KEY, INNER, CALL].contains(&self.name)
             || self.name.starts_with(|it: char| it.is_ascii_digit())
@@ -59,7 +59,7 @@ pub(crate) enum Meaning {
     Found { hits: Vec<Hit>, is_sure: bool },
     /// Defined outside the indexed code.
     External,
-    /// The type or module is known, and does not have it.
+    /// The type or module is known, and has no such member.
     Absent,
     #[default]
     Unknown,
@@ -117,7 +117,8 @@ impl Meaning {
 }
 
 impl Resolver<'_> {
-    /// Returns the definitions that an expression names. `space` is the query that led to an import, which has every space.
+    /// Returns the definitions that an expression names. When an import is followed, `space` is the query that led to
+    /// it, because an import itself belongs to every namespace.
     pub(super) fn meaning(
         &mut self,
         file: FileNo,
@@ -135,7 +136,7 @@ impl Resolver<'_> {
                 let of = it.value(file, *of);
                 let is_module = matches!(of, Value::Scope(file, scope, _) if it.parsed(file).scope(scope).kind == ScopeKind::Module);
                 let meaning = if key.space == Space::KEYWORD { it.keyword(&of, query(key)) } else { it.member(&of, query(key)) };
-                // A subtype can have it.
+                // A subtype may have the member.
                 if meaning == Meaning::Absent && !is_module { Meaning::Unknown } else { meaning }
             }
             Expr::Defined(binding) => it.defined(file, *binding),
@@ -203,7 +204,7 @@ impl Resolver<'_> {
         Meaning::Found { hits, is_sure: scopes.len() <= 1 }
     }
 
-    /// Whether a lookup can stop: it has found a definition, and one that takes the arguments.
+    /// Whether a lookup can stop: it has found a definition that accepts the call's arguments.
     fn is_final(&self, meaning: &Meaning, query: Query<'_>) -> bool {
         meaning.hits().iter().any(|hit| {
             self.binding(hit.place).is_none_or(|it| it.role != Role::Declaration)
@@ -230,7 +231,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// Looks only at the bindings of one scope, as they are at a byte.
+    /// Looks a name up in one scope only, among the bindings that are visible at a byte offset.
     pub(super) fn own(
         &mut self,
         file: FileNo,
@@ -547,7 +548,8 @@ impl Resolver<'_> {
             meaning = self.or_else(meaning, query, |it| {
                 let (mut ids, mut files) = (it.find(from, wanted).to_vec(), Vec::new());
                 prefer_included_folders(it.id(from), &parsed.includes, &mut ids);
-                // Among many global definitions the nearest is only likely, and further ones do not change that.
+                // With many global definitions, the nearest one is only likely. Reading more files would not make it
+                // sure.
                 let is_ambiguous = namespace.is_empty() && ids.len() > FILES_AT_ONCE;
                 for chunk in ids.chunks(if is_ambiguous { 1 } else { FILES_AT_ONCE }) {
                     files.extend(it.load_all(chunk));
@@ -590,7 +592,7 @@ impl Resolver<'_> {
     }
 }
 
-/// Among equally near headers, puts those first whose folder the file names in an `#include`.
+/// Among equally near headers, prefers those in a folder that one of the file's `#include` lines names.
 fn prefer_included_folders(from: &FileId, includes: &[String], found: &mut [FileId]) {
     let is_included = |id: &FileId| {
         let mut folders = includes.iter().map(|path| folder(path)).filter(|it| !it.is_empty());

@@ -21,9 +21,9 @@ use workspace::{Loaded, SearchKey};
 pub(super) use workspace::{MAX_CANDIDATES, Wanted};
 
 const MAX_DEFINITIONS: usize = 20;
-/// Steps for one occurrence of a name.
+/// Limit on the steps for one occurrence of a name.
 const MAX_STEPS: usize = 10_000;
-/// Steps for all occurrences together after the time limit.
+/// Limit on the steps for all remaining occurrences once the time limit has passed.
 const MAX_LATE_STEPS: usize = 10_000;
 const STEPS_BETWEEN_CHECKS: usize = 64;
 /// Limit on nested lookups and inferences, which bounds the stack.
@@ -32,7 +32,7 @@ const MAX_DEPTH: usize = 96;
 /// Limits of one [`Resolver`]. Beyond them, answers are less certain.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// Files that are read beside those that the caller names.
+    /// Maximum number of files to read, besides those that the caller names.
     pub files: usize,
     pub searches: usize,
     pub time: Duration,
@@ -46,9 +46,9 @@ impl Default for Limits {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Confidence {
-    /// Scopes, imports and types lead there.
+    /// Scopes, imports and types determine the definition.
     Sure,
-    /// It fits, but a type is unknown or several definitions fit.
+    /// The definition fits, but a type is unknown or other definitions fit too.
     Likely,
     /// Only the name is the same.
     SameName,
@@ -80,12 +80,12 @@ pub struct Definition {
     pub confidence: Confidence,
 }
 
-/// A name and what it means.
+/// A name and its definitions.
 #[derive(Clone, Debug)]
 pub struct Target {
     pub name: String,
     pub range: Range<u32>,
-    /// The best first.
+    /// Sorted with the best match first.
     pub definitions: Vec<Definition>,
     /// Whether all references are in the file of the name.
     pub is_local: bool,
@@ -106,7 +106,7 @@ pub struct Reference {
 /// Resolves the names of one request, and caches its files, searches and types.
 pub struct Resolver<'a> {
     files: &'a dyn Files,
-    /// The remaining files and searches.
+    /// The numbers of files and searches that are still allowed.
     limits: Limits,
     started: Instant,
     was_cut: bool,
@@ -120,18 +120,17 @@ pub struct Resolver<'a> {
     /// The remainder of [`MAX_LATE_STEPS`], once the time limit has passed.
     late_steps: Option<usize>,
     depth: usize,
-    /// How often a limit has stopped a lookup. A value that was computed meanwhile is not kept.
+    /// How often a limit has stopped a lookup. A value is not cached if this count grew while it was computed.
     interruptions: usize,
     /// Whether a limit interrupted the last name, whose definitions may then be incomplete.
     was_interrupted: bool,
-    /// Imports that are being followed, scopes whose globs are being evaluated, and members that are being looked up.
-    /// Each can lead back to itself.
+    /// The imports, globs and members that are being resolved. They are tracked to detect cycles.
     following: Vec<Place>,
     expanding: Vec<(FileNo, ScopeId)>,
     visiting: HashSet<(FileNo, ScopeId, String)>,
 }
 
-/// How a name is used, which limits what it can mean.
+/// How a name is used, which limits the definitions that it can refer to.
 struct Usage<'a> {
     file: FileNo,
     query: Query<'a>,
@@ -183,7 +182,7 @@ impl<'a> Resolver<'a> {
         self.was_cut
     }
 
-    /// Returns what the name at a byte means, or `None` if there is no name.
+    /// Resolves the name at a byte offset. Returns `None` if there is no name.
     pub fn definitions(&mut self, file: &FileId, offset: u32) -> Option<Target> {
         let file = self.open(file)?;
         let parsed = self.parsed(file);
@@ -227,7 +226,7 @@ impl<'a> Resolver<'a> {
                 let meaning = self.resolve(file, occurrence.expr);
                 confidence = self.compare(target, &meant, &usage, &meaning);
             }
-            // The key in a literal of an unknown type can be a member, whatever else it is.
+            // In a literal of an unknown type, a key may refer to a member of that type, even if it also defines one.
             if let Expr::Or(first, _) = parsed.expr(occurrence.expr)
                 && let Expr::Member { of, .. } = parsed.expr(*first)
                 && self.value(file, *of) == Value::Unknown
@@ -282,7 +281,7 @@ impl<'a> Resolver<'a> {
         result
     }
 
-    /// Returns the places of a meaning that the indexed code defines.
+    /// Returns the definitions in `meaning` that belong to the indexed code.
     fn found(&self, meaning: &Meaning) -> Vec<Place> {
         let places = meaning.hits().iter().map(|hit| hit.place);
         let is_import = |place| self.binding(place).is_some_and(|it| it.role == Role::Import);
@@ -320,7 +319,7 @@ impl<'a> Resolver<'a> {
         if fits { Confidence::Likely } else { Confidence::SameName }
     }
 
-    /// One name can define several bindings, as in Go's switch on a type.
+    /// Whether two bindings come from the same name in the text. One name can define several, as in Go's type switch.
     fn is_same(&self, a: Place, b: Place) -> bool {
         let start = |place| self.binding(place).and_then(|it| it.start);
         a == b || (a.file == b.file && start(a).is_some() && start(a) == start(b))
@@ -333,7 +332,7 @@ impl<'a> Resolver<'a> {
         })
     }
 
-    /// Whether a use that leads to no definition can mean this one.
+    /// Whether an unresolved use could refer to the definition at `place`.
     fn may_mean(&self, usage: &Usage<'_>, meaning: &Meaning, place: Place) -> bool {
         let (user, owner) = (&self.loaded[usage.file], &self.loaded[place.file]);
         let Some(binding) = self.binding(place) else { return false };
@@ -371,7 +370,7 @@ impl<'a> Resolver<'a> {
     fn candidates(&mut self, usage: &Usage<'_>, meaning: &Meaning) -> Vec<(Confidence, Place)> {
         let name = usage.query.name;
         let defining = Wanted::defining(name, &Paths::Any);
-        // Not every definition is a symbol: fields that are only assigned are not.
+        // Some definitions are not symbols, such as fields that are only assigned.
         let mentioning = Wanted { defines: None, mentions: Some(name), ..defining };
         let (rules, mut places) = (self.rules(usage.file), Vec::new());
         let mentioning = (!rules.has_all_symbols).then_some(mentioning);
@@ -400,7 +399,7 @@ impl<'a> Resolver<'a> {
         rated
     }
 
-    /// Orders definitions that fit equally well.
+    /// Returns the sort key that breaks ties between equally good definitions.
     fn remoteness(&self, from: FileNo, place: Place) -> impl Ord + use<> {
         let (user, owner) = (&self.loaded[from], &self.loaded[place.file]);
         let binding = self.binding(place);

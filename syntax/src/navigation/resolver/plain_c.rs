@@ -7,7 +7,7 @@ use crate::navigation::files::extension;
 use crate::navigation::model::{Expr, ExprId, ParsedFile, ScopeKind, Space};
 
 impl Resolver<'_> {
-    /// Whether an expression can mean none of these definitions.
+    /// Whether the expression certainly refers to none of the definitions in `meant`.
     pub(super) fn rules_out(&self, file: FileNo, expr: ExprId, meant: &[Place]) -> bool {
         let user = &self.loaded[file];
         if extension(&user.id.path) != "c" || meant.is_empty() {
@@ -23,7 +23,7 @@ impl Resolver<'_> {
                 }
                 Expr::Member { .. } if !scope.has_members() => true,
                 Expr::Member { of, .. } => {
-                    // The members of an anonymous struct can belong to any other.
+                    // The members of an anonymous struct can belong to any enclosing struct.
                     let own = scope.name.map(|it| owner.name(it)).filter(|it| !it.is_empty());
                     own.zip(declared_tag(&user.parsed, *of)).is_some_and(|(own, tag)| own != tag)
                 }

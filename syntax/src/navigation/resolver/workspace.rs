@@ -15,7 +15,7 @@ const MAX_PATHS: usize = 64;
 /// Limits on the bindings of one name in one file that are scanned, and that are returned.
 const MAX_SCANNED: usize = 4096;
 const MAX_FOUND: usize = 64;
-/// The root of preludes, which no repository has.
+/// The repository number of the preludes, which no real repository has.
 const PRELUDE_ROOT: u32 = u32::MAX;
 
 pub(super) struct Loaded {
@@ -23,7 +23,7 @@ pub(super) struct Loaded {
     pub(super) parsed: Arc<ParsedFile>,
 }
 
-/// A [`Search`] without the parts that follow from the file that asks.
+/// A [`Search`] without the fields that are derived from the requesting file.
 #[derive(Clone, Copy)]
 pub(crate) struct Wanted<'a> {
     pub(crate) everywhere: bool,
@@ -217,7 +217,7 @@ impl Resolver<'_> {
         attempts.find_map(|(everywhere, mentions)| {
             let mut found =
                 self.find(from, Wanted { everywhere, mentions, ..Wanted::at(&paths) }).to_vec();
-            // Its dependents mention it too.
+            // The manifests of dependents mention the package too, so folders with its name come first.
             found.sort_by_key(|id| !mentions.is_some_and(|word| folder(&id.path).ends_with(word)));
             found.iter().find_map(|id| {
                 let file = self.load(id)?;
@@ -227,8 +227,8 @@ impl Resolver<'_> {
         })
     }
 
-    /// Looks at the top-level definitions of the wanted files that `is_allowed` keeps. Files that only extend a type
-    /// have its name as a symbol too, so more are read until one defines it.
+    /// Looks a name up among the top-level definitions of the wanted files that pass `is_allowed`. A file that only
+    /// extends a type also has the type's name as a symbol, so files are read until one defines it.
     pub(crate) fn in_files(
         &mut self,
         from: FileNo,
@@ -251,7 +251,7 @@ impl Resolver<'_> {
         self.among(places, query)
     }
 
-    /// Guesses that a name means a definition in any namespace, as other files can make that visible.
+    /// Looks a name up in all namespaces, as a guess: another file may have imported any of them.
     pub(crate) fn in_any_namespace(&mut self, from: FileNo, query: Query<'_>) -> Meaning {
         let defining = Wanted::defining(query.name, &Paths::Any);
         let files = self.search(from, Wanted { kinds: query.top_level_kinds(), ..defining });

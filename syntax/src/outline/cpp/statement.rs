@@ -111,7 +111,7 @@ impl Statement {
         }
     }
 
-    /// Returns the macro in `MACRO type name` before the name is added. It is not a type.
+    /// Returns the macro in `MACRO type name`, where it is an attribute. Must be called before the name is added.
     pub(super) fn attribute(&self, content: &[u8]) -> Option<Span> {
         let follows_type = match self.back(0) {
             Some(Token::Word(span)) => !words::is_cpp_keyword(span.of(content)),

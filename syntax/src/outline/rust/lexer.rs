@@ -3,7 +3,7 @@
 use super::super::lexer::is_word;
 use super::super::output::Span;
 
-/// A token, as far as the outline needs it.
+/// A token, with only the distinctions that the outline needs.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Lexed {
     Word(Span),
@@ -15,7 +15,7 @@ pub(super) enum Lexed {
 /// Length limit for a character between apostrophes, such as `'\u{10FFFF}'`.
 const MAX_ESCAPE: usize = 16;
 
-/// Bytes that have no meaning within a group.
+/// Bytes that can be skipped while looking for a group's closing bracket.
 static PLAIN: [bool; 256] = {
     let mut plain = [true; 256];
     let special = b"{}()[]\"'/#";
@@ -80,8 +80,8 @@ impl<'a> Lexer<'a> {
         next
     }
 
-    /// Reads past the bracket that closes the last one read, or to the end if there is none. Returns the position after
-    /// it.
+    /// Skips the group whose opening bracket was just read, and returns the position after it. An unclosed group
+    /// extends to the end of the text.
     pub(super) fn skip_group(&mut self) -> u32 {
         let mut depth = 1u32;
         while let Some(&byte) = self.content.get(self.at) {

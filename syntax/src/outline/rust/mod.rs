@@ -313,11 +313,11 @@ impl Pass<'_> {
 
 #[derive(Clone, Copy, PartialEq)]
 enum ItemEnd {
-    /// With a body that contains items.
+    /// The item ends with a body that contains items.
     Block,
-    /// With a body or a semicolon.
+    /// The item ends with a body or a semicolon.
     Body,
-    /// With a semicolon.
+    /// The item ends with a semicolon.
     Value,
 }
 

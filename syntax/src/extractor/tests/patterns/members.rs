@@ -185,7 +185,7 @@ fn heads_and_names_that_are_unusual() {
         "CREATE FUNCTION @extschema@.pay(id int)\n",
         &["impl @extschema@", "method @extschema@.pay"],
     );
-    // Its comments are not those of Common Lisp.
+    // Emacs Lisp lacks the `#| … |#` comments of Common Lisp.
     assert_symbols(
         "Emacs Lisp",
         "(defvar shop-open \"a #| b\")\n(defun shop-pay () (re-search \"#|\"))\n(defun shop-close () \"|#\")\n",

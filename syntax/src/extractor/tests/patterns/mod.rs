@@ -32,7 +32,7 @@ fn components_have_the_definitions_of_their_scripts() {
 fn work_is_linear_in_the_length_of_a_file() {
     use crate::languages::Language;
     use crate::{Extractor, Limits};
-    // Each is slow for an engine that backtracks, or that searches for the same end repeatedly.
+    // Each input is slow for an engine that backtracks, or that searches repeatedly for the same closing delimiter.
     for (language, part) in [
         ("SQL", "create a a a a a a "),
         ("D", "a a a a*"),

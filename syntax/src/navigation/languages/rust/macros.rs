@@ -18,7 +18,7 @@ pub(super) fn invocation(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     }
 }
 
-/// Returns the last expression. `literal` is the type in front of the tree, if that is in braces.
+/// Reads a token tree and returns its last expression. In `Type { … }`, `literal` is the type before the braces.
 fn tokens(b: &mut Builder<'_>, tree: Node<'_>, literal: Option<ExprId>) -> ExprId {
     let all: Vec<_> = children(tree).filter(|it| !it.is_extra()).collect();
     let kind = |index: usize| {

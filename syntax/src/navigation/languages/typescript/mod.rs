@@ -151,7 +151,7 @@ fn statement(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     UNKNOWN
 }
 
-/// Object literals and types have scopes with members too, but no name.
+/// Returns the enclosing class: the innermost named scope. Scopes of object literals and object types have no name.
 fn this_of_class(b: &mut Builder<'_>) -> ExprId {
     let class = b.file.enclosing(b.scope).find(|&it| b.file.scope(it).name.is_some());
     class.map_or(UNKNOWN, |class| b.add(Expr::Object(class)))
@@ -200,7 +200,8 @@ fn object(b: &mut Builder<'_>, node: Node<'_>, expected: ExprId) -> ExprId {
     })
 }
 
-/// The key in an object literal means the member of the expected type. Without one, it is a definition.
+/// Reads a key of an object literal. It refers to the member of the expected type if there is one, and otherwise
+/// defines a member.
 fn property(
     b: &mut Builder<'_>,
     key: Option<Node<'_>>,
@@ -371,7 +372,7 @@ fn parameter(b: &mut Builder<'_>, node: Node<'_>, expected: ExprId) {
     }
 }
 
-/// The attributes of a component mean the members of its first parameter.
+/// Reads a JSX element. Its attributes refer to the members of the component's first parameter.
 fn element(b: &mut Builder<'_>, node: Node<'_>) {
     let name = node.field("name");
     let is_html = name.is("identifier") && b.text(name).starts_with(char::is_lowercase);
