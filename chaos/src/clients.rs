@@ -104,7 +104,7 @@ fn found(body: &Value) -> Answer {
         (name, seen)
     };
     let skipped = list(&body["skipped"]).iter().map(|skipped| text(&skipped["reason"])).collect();
-    // Results on later pages were not seen.
+    // Only the first page is read, so an answer with further pages is incomplete.
     let complete = body["complete"] == true && body["nextCursor"].is_null();
     Answer::Found { complete, skipped, repositories: files.into_iter().map(seen).collect() }
 }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 /// Microseconds since the start of the run, by a single clock.
 pub(crate) type Micros = u64;
 
-/// The period of an event.
+/// The time interval in which an event happened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Span {
     /// A time before the event could have any effect.
@@ -33,7 +33,7 @@ pub(crate) enum Entry {
     View(View),
     /// A node that ended unexpectedly.
     Ended(Ended),
-    /// A problem that the program itself has noticed.
+    /// A problem that the chaos runner noticed during the run.
     Wrong(Wrong),
 }
 
@@ -152,9 +152,9 @@ pub(crate) struct FaultRecord {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct View {
     pub(crate) node: String,
-    /// Number of the node's start.
+    /// How often the node had been started when it gave this view.
     pub(crate) start: u32,
-    /// The period of the requests to the node.
+    /// When the node was asked for this view.
     pub(crate) span: Span,
     pub(crate) version: u64,
     pub(crate) term: u64,

@@ -204,7 +204,7 @@ impl Node {
     }
 }
 
-/// Name of the file that fills the disk.
+/// File that takes all free space to simulate a full disk.
 const FILLER: &str = "filler";
 
 impl Drop for Node {

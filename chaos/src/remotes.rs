@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::history::{Entry, FoundFiles, History, Push, Span};
 
-/// Text that each searched file has, and no other.
+/// Text that clients search for. Only the files of [`files_of`] contain it.
 pub(crate) const MARK: &str = "chaosmark";
 /// Number of files that appear and disappear in turn, one with each commit.
 const TURNS: u32 = 3;
@@ -18,7 +18,7 @@ const TURNS: u32 = 3;
 const BALLAST_LINES: u64 = 1500;
 /// One repository in this many has twice the text.
 const LARGE_OF: u64 = 12;
-/// Size above which repositories are indexed in parts. It lies between the two sizes.
+/// Size above which repositories are indexed in parts. It is between the sizes of a normal and a large repository.
 pub(crate) const PART_BYTES: u64 = 75_000;
 
 pub(crate) struct Remote {

@@ -11,7 +11,7 @@ pub(crate) struct Recovery {
     pub(crate) fault: String,
     /// Number of searches through nodes that should have answered.
     pub(crate) searches: usize,
-    /// Number of these without a complete answer.
+    /// Number of those searches that got no complete answer.
     pub(crate) bad: usize,
     /// Seconds from the start of the fault to the end of the last search without a complete answer; 0 if there was
     /// none.
@@ -21,7 +21,7 @@ pub(crate) struct Recovery {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
     pub(crate) all: usize,
-    /// Calls with a complete answer, or carried out.
+    /// Calls that got a complete answer or were carried out.
     pub(crate) done: usize,
     /// Calls with an answer that reported missing results.
     pub(crate) incomplete: usize,
@@ -38,7 +38,7 @@ pub(crate) struct Distribution {
 }
 
 impl Distribution {
-    /// Returns the percentiles; all are 0 without numbers.
+    /// Returns the percentiles; all are 0 if `numbers` is empty.
     pub(crate) fn of(mut numbers: Vec<f64>) -> Self {
         numbers.sort_by(f64::total_cmp);
         let last = numbers.len().saturating_sub(1);

@@ -22,7 +22,7 @@ pub enum CodecError {
     UnknownVersion { found: u8 },
     #[error("the message has {bytes} bytes, more than the limit of {limit}")]
     TooLarge {
-        /// Counted up to where encoding stopped.
+        /// The size at which encoding stopped; the whole value may be larger.
         bytes: usize,
         limit: usize,
     },
@@ -62,7 +62,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8], limit: usize) -> Result<T, Code
 struct BoundedWriter {
     bytes: Vec<u8>,
     limit: usize,
-    /// Size that the write that failed would have reached.
+    /// The size that the refused write would have reached.
     over: usize,
 }
 

@@ -21,7 +21,7 @@ use crate::supervisor::{MembershipApi, PeerApi, PeerFailure};
 
 /// Maximum number of nodes that one refresh asks.
 const MAX_NODES_ASKED: usize = 4;
-/// Time limit for each of them.
+/// Time limit for pulling the map from one node.
 const PULL_DEADLINE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,7 +73,7 @@ pub struct SearchPlan {
 pub struct NoNewerMap {
     pub wanted: u64,
     pub have: u64,
-    /// The last node's failure, if it did not answer.
+    /// The failure of the last node that was asked, if it did not answer.
     pub last: Option<PeerFailure>,
 }
 

@@ -26,8 +26,8 @@ pub const MAX_MAP_BYTES: usize = MAX_SHARDS as usize * 1024;
 /// Number of low bits of a map's version that count changes. The bits above count how often the Raft group was
 /// recreated.
 const CHANGE_BITS: u32 = 32;
-/// Increase of all epochs when the Raft group is recreated. The lost nodes may have agreed on owners that left no
-/// trace; this gap keeps their epochs below the new ones.
+/// Amount that is added to all epochs when the Raft group is recreated. The lost nodes may have committed changes of
+/// owners that no surviving node knows; the gap keeps those epochs below the new ones.
 const EPOCHS_LEFT_OUT: u64 = 1_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,7 +45,7 @@ pub struct Shard {
     pub owner: Option<NodeName>,
     /// Other nodes with a copy, sorted.
     pub replicas: Vec<NodeName>,
-    /// The node that keeps the shard whatever its size.
+    /// The node that the shard is pinned to. Rebalancing does not move a pinned shard.
     pub pin: Option<NodeName>,
     /// The next owner, while the shard is copied there.
     pub moving_to: Option<NodeName>,
@@ -71,7 +71,7 @@ pub struct Assignment {
     /// The shard's epoch when this was decided.
     pub seen: Epoch,
     pub owner: NodeName,
-    /// In any order.
+    /// The order does not matter.
     pub replicas: Vec<NodeName>,
 }
 
@@ -113,7 +113,7 @@ pub enum Command {
         /// The epoch under which the copy was made.
         seen: Epoch,
     },
-    /// Keeps a shard on a node, or removes that restriction.
+    /// Pins a shard to a node; `None` removes the pin.
     Pin { shard: ShardId, node: Option<NodeName> },
 }
 

@@ -1,4 +1,4 @@
-//! The generated code is that of the contracts.
+//! Tests that the checked-in code is what the `.proto` files generate.
 
 #[path = "../examples/generate.rs"]
 #[allow(dead_code, reason = "its `main` is for the command line")]

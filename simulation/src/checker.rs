@@ -372,7 +372,7 @@ mod tests {
         assert!(another.contains("another shard map of version 3"), "{another}");
         let both = seen([map(3, Some("a")), map(5, Some("b"))]).unwrap();
         assert!(both.contains("both own shard 0 under epoch 1"), "{both}");
-        // This is found in either order.
+        // The lost owner is detected whichever map is seen first.
         for maps in [[map(3, Some("a")), map(4, None)], [map(4, None), map(3, Some("a"))]] {
             let back = seen(maps).unwrap();
             assert!(back.contains("goes back"), "{back}");

@@ -157,7 +157,7 @@ impl Clients {
         self.busy.fetch_sub(1, Ordering::Relaxed);
     }
 
-    /// Reads every shard through every node, and also in copies. Returns the first problem, if any.
+    /// Reads every shard through every node, from its owner and from its copies. Returns the first problem, if any.
     pub async fn read_all(&self) -> Option<String> {
         let nodes = 0..self.size.nodes;
         let pairs = nodes.flat_map(|node| (0..self.size.shards).map(move |shard| (node, shard)));

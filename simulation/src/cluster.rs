@@ -64,7 +64,7 @@ pub struct NodeSlot {
     known: Arc<Mutex<KnownClaim>>,
     /// How long the node stays down after an orderly stop, if one was requested.
     pub ending: Option<Duration>,
-    /// The incarnation of the Raft group on its disk.
+    /// The incarnation of the Raft group on the node's disk.
     group: u32,
     pub term: u64,
     /// The last seen maps of the router and of the log.
@@ -389,8 +389,8 @@ impl Cluster {
         }
     }
 
-    /// Returns what is still missing after `count` nodes were asked to stop: they must have
-    /// stopped, and the others must serve all shards and have a leader.
+    /// Describes what is still pending after `count` nodes were asked to stop. These nodes must have stopped, and the
+    /// others must serve all shards and have a leader.
     pub fn pending_takeover(&self, count: usize) -> Option<String> {
         let processes = self.running_nodes();
         if processes.len() + count > self.slots.len() {
@@ -455,7 +455,8 @@ impl Cluster {
         Some(format!("the copy of shard {number} on {behind} is behind"))
     }
 
-    /// Lets the clients read everything. The result holds the first problem, or `None` once all is well.
+    /// Starts reading every shard through every node. The result describes the pending read or its first problem, and
+    /// becomes `None` on success.
     pub fn read_everything(&self) -> Arc<Mutex<Option<String>>> {
         let left = shared(Some("clients read everything".to_owned()));
         let (clients, message) = (Arc::clone(&self.clients), Arc::clone(&left));

@@ -152,7 +152,7 @@ pub struct DiskLatency {
 }
 
 impl DiskLatency {
-    /// Returns a disk whose accesses take up to `most`.
+    /// Returns a scheduler that delays each disk access by up to `most`.
     pub fn new(rng: Random, most: Duration) -> Arc<Self> {
         Arc::new(Self { state: Mutex::new((rng, most)) })
     }

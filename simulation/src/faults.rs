@@ -15,7 +15,7 @@ pub enum Fault {
         to: usize,
     },
     Isolation(usize),
-    /// Messages are lost, this many in a thousand.
+    /// This many messages in a thousand are lost.
     Loss(u64),
     /// Messages take up to this long, and may overtake each other.
     Delay(Duration),
@@ -95,7 +95,7 @@ const KINDS: [Kind; 17] = [
     kind("NoDatabase", |one, _, _| Fault::NoDatabase(one)),
     kind("BadStore", |_, _, _| Fault::BadStore),
     kind("BadDatabase", |_, _, _| Fault::BadDatabase),
-    // The nodes are replaced by the leader and the other voters when the fault begins.
+    // These nodes are placeholders: the leader and the other voters replace them when the fault begins.
     kind("CrashAtVotes", |one, other, _| Fault::CrashAtVotes { leader: one, others: (one, other) }),
 ];
 

@@ -137,7 +137,7 @@ impl ShardBackend for Indexes {
         match self.catalog.raise_epoch(fence).await {
             Ok(()) => Ok(()),
             Err(CatalogError::Fenced) => Err(catalog::CatalogError::Fenced { shard, epoch }),
-            // The caller has a time limit.
+            // An unreachable database never answers; the caller's time limit ends the wait.
             Err(CatalogError::Unavailable) => std::future::pending().await,
         }
     }
@@ -188,7 +188,7 @@ impl ShardBackend for Indexes {
         drop(self.writing(shard).lock().await);
     }
 
-    /// Plans to index the documents again that the catalog lists but the index has lost.
+    /// Plans to reindex the documents that the catalog lists but the index has lost.
     async fn reconcile(&self, fence: Fence, _: Vec<String>) -> Result<(), ManagerError> {
         let documents = self.documents(fence.shard);
         let due = self.with(fence.shard, |open| open.due.clone());

@@ -121,7 +121,7 @@ impl Machine {
 
     pub fn crash(&mut self, until: Duration) {
         self.link.unplug();
-        // The disk goes first, so that tasks cannot write while they are dropped.
+        // The disk crashes first, so that tasks cannot write while they are dropped.
         self.disk = self.disk.crash(&mut self.rng);
         self.clock = None;
         self.state = MachineState::Down { until };

@@ -21,7 +21,7 @@ pub struct LinkQuality {
     pub unanswered: u64,
     /// Requests per thousand that arrive late.
     pub delayed: u64,
-    /// Maximum additional delay of these.
+    /// Maximum additional delay of a late request.
     pub delay: Duration,
 }
 
@@ -44,7 +44,7 @@ struct Requests {
     cut: BTreeSet<usize>,
     now: Duration,
     sent: u64,
-    /// By time of arrival and order of sending.
+    /// Keyed by time of arrival, then by order of sending.
     in_flight: BTreeMap<(Duration, u64), Request>,
 }
 
@@ -116,7 +116,7 @@ impl Remote {
         }
     }
 
-    /// Sends a request. Returns the receiver for its answer and the latency of that, or `None` if the request is lost.
+    /// Sends a request. Returns the receiver for the answer and the answer's latency, or `None` if the request is lost.
     fn send<T: Send + 'static>(
         &self,
         node: usize,

@@ -330,7 +330,7 @@ impl FaultInjector {
                     *until = cluster.now
                 }
             }
-            // Nodes that are about to stop do so, and restart immediately.
+            // Nodes that were asked to stop still stop, but restart immediately.
             place.ending = place.ending.map(|_| Duration::ZERO);
         }
     }
@@ -341,7 +341,7 @@ fn each_other(
     node: usize,
     act: impl Fn(&mut turmoil::Sim<'static>, String, String),
 ) {
-    // Include the clients.
+    // The clients have a host of their own, after those of the nodes.
     let all = cluster.slots.len() + 1;
     for other in (0..all).filter(|other| *other != node) {
         act(cluster.network(), host_name(node), host_name(other));

@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn the_generator_never_changes() {
-        // From the reference implementation of SplitMix64.
+        // The expected numbers are from the reference implementation of SplitMix64.
         let random = || Random::new(1_234_567);
         let mut sequence = random();
         assert_eq!(sequence.next_u64(), 6_457_827_717_110_365_317);

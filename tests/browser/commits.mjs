@@ -13,7 +13,7 @@ const PHONE = { width: 390, height: 800 };
 const DESKTOP = { width: 1280, height: 800 };
 const repository = `${url}/r/owner/shop`;
 
-/** Checks the page that is open: dark on a phone, and light on a desktop. */
+/** Checks the accessibility of the current page: dark on a phone, and light on a desktop. */
 async function assertNoBarriers(page) {
   await page.waitForLoadState();
   await page.evaluate(axe);
@@ -73,7 +73,7 @@ try {
   page.setDefaultTimeout(TIMEOUT);
   const errors = [];
   page.on('pageerror', (error) => errors.push(String(error)));
-  // Such as what the content security policy refuses.
+  // Console errors include violations of the content security policy.
   page.on('console', (message) => {
     if (message.type() === 'error' && !message.text().startsWith('Failed to load resource')) errors.push(message.text());
   });

@@ -11,7 +11,7 @@ const axe = await readFile(require.resolve('axe-core/axe.min.js'), 'utf8');
 const TIMEOUT = 120_000;
 const shop = `${url}/r/owner/shop`;
 
-/** Checks the page as it is, on a desktop in light colours and on a phone in dark ones. */
+/** Checks the accessibility of the current page: light on a desktop, and dark on a phone. */
 async function assertNoBarriers(page) {
   await page.evaluate(axe);
   for (const [colorScheme, width] of [['dark', 390], ['light', 1280]]) {

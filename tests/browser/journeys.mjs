@@ -11,20 +11,20 @@ const [executablePath, modules, journey, url, ...values] = process.argv.slice(2)
 const require = createRequire(join(resolve(modules), 'index.js'));
 const { chromium } = require('playwright-core');
 const TIMEOUT = 30_000;
-/** Each key by itself, as people type. */
+/** Delay between keys, like that of a person typing. */
 const TYPING = { delay: 100 };
 const PHONE = { width: 390, height: 800 };
 const DESKTOP = { width: 1280, height: 800 };
 
-/** Opens the first page, whose search box gets the focus with the first picture: keys before that are lost. */
+/** Opens the home page and waits until the search box has the focus; keys before that are lost. */
 async function openSearch(page) {
   await page.goto(url);
   await page.waitForFunction(() => document.activeElement?.id === 'q');
 }
 
-/** Returns the barriers that axe finds in the page as it is. */
+/** Returns the accessibility violations that axe finds in the current page. */
 async function barriersOf(page) {
-  // What the policy of the pages forbids to others.
+  // Evaluated directly, because the content security policy forbids injected scripts.
   await page.evaluate(await readFile(require.resolve('axe-core/axe.min.js'), 'utf8'));
   const { violations } = await page.evaluate(() => globalThis.axe.run());
   return violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).slice(0, 3).join(' ')}`);
@@ -43,7 +43,7 @@ const journeys = {
     await page.keyboard.type('needle', TYPING);
     await page.waitForURL('**/search?q=needle');
     await page.keyboard.press('Enter');
-    // Counts follow, and one of them narrows the query.
+    // The counts arrive after the results, and a click on one narrows the query.
     await page.waitForSelector('#total:has-text("31 files in")');
     await page.click('#facets a:has-text("Rust")');
     await page.waitForURL('**/search?q=needle%20lang%3ARust');
@@ -69,7 +69,7 @@ const journeys = {
     const released = new Promise((done) => { release = done; });
     await page.route(/part=results&q=nee$/, async (route) => {
       await released;
-      // The page no longer waits for it.
+      // The page may have aborted the request.
       await route.continue().catch(() => {});
     });
     await openSearch(page);
@@ -105,7 +105,7 @@ const journeys = {
     page.on('request', (request) => {
       if (request.isNavigationRequest() || request.url().includes('part=results')) searches.push(request.url());
     });
-    /** Changes the query, and lets less than a pause pass after its answer. */
+    /** Changes the query and waits for the response, but not long enough to count as a pause in typing. */
     const type = async (query) => {
       const answer = page.waitForResponse((response) => response.url().endsWith(`part=results&q=${encodeURIComponent(query)}`));
       await page.fill('#q', query);
@@ -136,7 +136,7 @@ const journeys = {
     await page.waitForSelector('#facets:not([aria-busy]) .total');
     assert.deepEqual([searches.length, await steps(), await focus()], before);
 
-    // The next query is a step of its own.
+    // The next query adds an entry to the browser's history.
     await page.fill('#q', 'needle_17');
     await page.waitForSelector('.hit:has-text("m17.rs") mark.def');
     assert.equal(await steps(), before[1] + 1);
@@ -234,7 +234,7 @@ const journeys = {
     await page.waitForSelector('#pane', { state: 'detached' });
   },
 
-  /** All matches of a file appear where it stands. */
+  /** A file's result expands in place to show all its matches. */
   async matches(page) {
     await page.goto(`${url}/search?q=often+(lang:python+OR+file:m1)`);
     const [files, file] = [await page.locator('.hit').count(), page.locator('.hit:has-text("till.py")')];
@@ -302,7 +302,7 @@ const journeys = {
     assert.equal(await page.inputValue('#q'), 'set:stores needle');
   },
 
-  /** No page has barriers that axe finds, in either colour scheme, or is wider than a phone. */
+  /** No page has accessibility violations in either colour scheme, or is wider than a phone. */
   async barriers(page) {
     const found = [];
     const token = values.find((value) => !value.startsWith('/'));
@@ -340,7 +340,7 @@ try {
   page.setDefaultTimeout(TIMEOUT);
   const errors = [];
   page.on('pageerror', (error) => errors.push(String(error)));
-  // Such as what the content security policy refuses.
+  // Console errors include violations of the content security policy.
   page.on('console', (message) => {
     if (message.type() === 'error' && !message.text().startsWith('Failed to load resource')) errors.push(message.text());
   });

@@ -219,7 +219,6 @@ fn nobody_gives_a_token_more_than_they_have() {
     guarded.get(&search, "/api/v1/tokens").assert_problem(403, "not-permitted");
 }
 
-/// Hidden repositories must not change any answer.
 #[test]
 fn a_hidden_repository_is_nowhere_to_be_learnt_of() {
     let open =

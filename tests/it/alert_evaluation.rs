@@ -46,7 +46,7 @@ impl Client<'_> {
         assert_eq!(reply.status, 201, "{query}: {}", reply.text());
     }
 
-    /// Indexes the repository's current state.
+    /// Starts a job such as `sync` for a repository, and waits for its end.
     #[track_caller]
     fn run(&self, action: &str, name: &str) {
         let target = format!("/api/v1/repos/{}", escape(name));
@@ -327,7 +327,7 @@ fn a_killed_server_and_an_earlier_release_lose_no_event() {
     let server = Server::start_in(data.path(), &options);
     let client = Client(server.address, None);
     client.events("lines", 1);
-    // An earlier release changes neither the progress nor the queue.
+    // Simulates indexing by an earlier release, which neither queues pushes nor updates the alerts' progress.
     let mut session = database.session();
     session.execute("CREATE TABLE saved AS SELECT * FROM codesearch_alert_progress".to_owned());
     kill_before_event(&database, &git, client, "second", || server.kill());

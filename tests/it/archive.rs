@@ -286,7 +286,7 @@ fn usage_counts_what_was_searched_and_read() {
             break ran.stdout;
         }
         assert!(Instant::now() < until, "{ran:?}");
-        // Usage counts are only saved every few seconds.
+        // Usage counts are saved only every few seconds.
         std::thread::sleep(Duration::from_millis(200));
     };
     let columns: Vec<Vec<&str>> = rows.lines().map(|line| line.split('\t').collect()).collect();

@@ -13,7 +13,7 @@ fn succeeded(ran: Ran) -> String {
     ran.stdout
 }
 
-/// Returns whether there is a record of a decision about an object with these texts.
+/// Returns whether a record has this principal, action and decision, and all `texts` in its resource or detail.
 fn has(
     records: &[Value],
     (principal, action, allowed): (&str, &str, bool),

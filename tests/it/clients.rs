@@ -244,7 +244,7 @@ fn gzip(text: &str) -> Vec<u8> {
 #[test]
 fn src_search_is_answered_in_graphql() {
     let three = Three::start();
-    // The same query as the command's, with fewer fields.
+    // The GraphQL query that `src search` sends, with fewer fields.
     let document = "fragment FileMatchFields on FileMatch { repository { name url } }
         query ($query: String!) { site { buildVersion } search(query: $query) { results { results { __typename } } } }";
     let ask = |document: &str, query: &str| {

@@ -212,7 +212,7 @@ fn history_and_blame_follow_renames_like_git() {
             });
         assert_eq!(found, expected.collect::<Vec<_>>(), "{path} at {revision}");
     }
-    // A line above it was removed by the same commit.
+    // The commit that changed line 30 also removed a line above it, so it was line 31 before.
     let blame = json(&server, "/blame?path=src/basket.rs");
     let taxed = list(&blame["lines"]).iter().find(|part| part["first"] == 30).unwrap();
     assert_eq!(taxed["previous"]["line"], 31, "{taxed}");

@@ -13,7 +13,7 @@ use crate::harness::{Git, Reply, Server, ServerOptions, connection, escape};
 const FILES: usize = 60;
 const COMMITS: usize = 12;
 const SEARCHERS: usize = 4;
-/// A search with so many states that a megabyte of [`slow_repository`] takes a second or more.
+/// A regular expression whose automaton is so large that a megabyte of [`slow_repository`] takes a second or more.
 const SLOW: &str = "content:/[ab]{0,90}a[ab]{90}[^ab]/";
 
 /// Creates a repository with one line that does not match [`SLOW`].
@@ -179,7 +179,7 @@ pub fn metric(server: &Server, name: &str) -> u64 {
     line.map_or(0, |value| value.parse().unwrap())
 }
 
-/// Retries for a minute at most.
+/// Waits until a condition holds, and fails after a minute.
 pub fn wait_until(holds: impl Fn() -> bool) {
     let until = Instant::now() + Duration::from_secs(60);
     while !holds() {

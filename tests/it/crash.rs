@@ -17,7 +17,7 @@ const REPOSITORIES: usize = 3;
 const FILES: usize = 40;
 /// Maximum time in milliseconds between the start of a server and its kill.
 const MAX_UPTIME: u64 = 700;
-/// One of this many kills hits a server before it listens.
+/// One kill in this many hits a server before it listens.
 const EARLY_EVERY: u64 = 5;
 
 fn number(name: &str, otherwise: u64) -> u64 {

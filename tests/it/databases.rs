@@ -11,7 +11,7 @@ fn indexes_of_another_collation_version_are_named_with_their_cure() {
     let mut same = Server::start_with(&options);
     assert_eq!(same.stop(), 0);
     assert!(!same.log().contains("REINDEX"), "{}", same.log());
-    // This happens after a physical restore on another system.
+    // Simulates a physical restore on a system with another collation version.
     database.session().run(
         "UPDATE pg_database SET datlocprovider = 'i', daticulocale = 'en-US', datcollversion = '1' \
          WHERE datname = current_database() RETURNING CAST(1 AS BIGINT)",

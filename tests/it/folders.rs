@@ -93,7 +93,7 @@ fn two_servers_do_not_share_a_folder_whatever_its_name() {
     assert_eq!(server.paths("needle"), ["owner/shop:a.txt"]);
     assert_eq!(server.stop(), 0);
 
-    // Removing the mark makes a folder usable whose server is gone.
+    // Without its mark, a former server's folder can be reused, but only once its mirrors are removed.
     fs::remove_file(place("mirrors").join(MARK)).unwrap();
     refused(&two, &[&with("mirrors")], &["knows none of its 1 repositories"]);
     assert!(place("mirrors").join(&id).is_dir());
@@ -147,7 +147,7 @@ fn a_data_folder_may_have_the_signs_of_urls_in_its_name() {
     assert_eq!(server.stop(), 0);
     assert!(data.join("catalog.db").is_file());
 
-    // Where earlier releases put the catalog of a folder with percent escapes.
+    // Earlier releases decoded percent escapes in the path, and put the catalog into this folder.
     let decoded = folder.path().join("a b?c#d");
     fs::create_dir(&decoded).unwrap();
     for name in ["catalog.db", "catalog.db-wal"] {

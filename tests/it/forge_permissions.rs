@@ -113,7 +113,7 @@ fn a_private_repository_is_hidden_whatever_leads_to_it() {
     let all = ["acme/app", "acme/other", "copy/app"];
     soon("Ann finds both", || people.found(&people.ann) == all);
     assert!(people.found(&people.bob).is_empty());
-    // A second connection does not request the readers.
+    // A second connection that does not read permissions must not make the repositories public.
     let whole = people.forge.host.url("");
     succeeded(&people.guarded.cli(ADMINISTRATOR, &["connect", &whole, "--wait"]));
     assert!(people.found(&people.bob).is_empty());

@@ -10,7 +10,7 @@ use crate::access::{ADMINISTRATOR, Guarded};
 use crate::credentials::{FIRST, PLAIN, SECRETS, add_password};
 use crate::harness::{Git, GitHost, Ran, Reply, Request, Server, ServerOptions};
 
-/// Longest time for a small change on a busy machine.
+/// Time limit for a small change to take effect on a busy machine.
 const SOON: Duration = Duration::from_secs(60);
 
 /// A fake forge with an organisation `acme`, whose repositories all have the same files.
@@ -257,7 +257,7 @@ fn issues_are_found_by_their_words_and_by_what_is_known_of_them() {
     assert_eq!(found["results"][0]["page"]["title"], "Panic; in the parser");
     assert_eq!(found["results"][0]["page"]["url"], "https://git.example/acme/app/issues/7");
 
-    // No list shows that a comment was edited.
+    // The forge's lists do not show edited comments, so only a webhook reports them.
     let hook = Hook::of(&server, &forge);
     // The number of issues stays the same.
     forge.host.tell(list, Some(json!([pull, pull])));

@@ -41,7 +41,7 @@ const QUERIES: [&str; 14] = [
 const PARAMETERS: [&str; 5] =
     ["", "&explain=true", "&facets=true", "&requireComplete=true", "&pageSize=1"];
 
-/// A server with repositories that everyone finds, and one to hide.
+/// A server with repositories that everyone finds, and a repository that a policy hides.
 struct World {
     guarded: Guarded,
     visible: Vec<Git>,
@@ -67,7 +67,7 @@ impl World {
         let visible = (0..MERGED - 1).map(|number| {
             let git =
                 Git::with_files(&format!("v{number}"), &[("src/a.rs", file(number).as_bytes())]);
-            // More candidates than a page of results needs.
+            // One repository has more candidates than a page of results needs.
             if number == 1 {
                 let bulk = |number| format!("bulk {number}\n").repeat(500);
                 let files = (0..300).map(|one| (format!("tests/bulk_{one}.txt"), bulk(one)));
@@ -218,12 +218,12 @@ fn comparable(reply: &Reply) -> String {
     text
 }
 
-/// Returns whether an event reports progress. Such an event counts the documents found, not all candidates.
+/// Returns whether an event reports progress, and checks that its count of candidates reveals no unverified documents.
 fn is_progress(event: &str) -> bool {
     let Some(data) = event.strip_prefix("event: progress\ndata: ") else { return false };
     let data: Value = serde_json::from_str(data).unwrap();
     if data["candidates"].is_null() {
-        // Sourcegraph's event, which is always sent once.
+        // Sourcegraph's progress event is always sent exactly once, so it can be compared.
         return false;
     }
     assert_eq!(data["candidates"], data["verified"]);

@@ -108,7 +108,7 @@ fn lines_of_git(git: &Git) -> BTreeSet<String> {
     lines
 }
 
-/// Returns the lines with matches as [`lines_of_git`] does, and checks that these are the word.
+/// Returns the lines with matches in the form of [`lines_of_git`], and checks that each match is `word`.
 fn matched_lines(answer: &Value, word: &str) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     for result in results(answer) {
@@ -156,7 +156,7 @@ fn compare_diffs(server: &Server, git: &Git) {
         ("case:yes gamma", &["--all", "-Ggamma"]),
         (r"/^let eta_\d*7 =/", &["--all", "-G^let eta_[0-9]*7 ="]),
         (r"/9\(with.*;$/", &["--all", r"-G9\(with.*;$"]),
-        // The stored list of hunks and former paths are no lines.
+        // The index also stores a list of hunks and former paths, which must not match as changed lines.
         (r"/^\d+ \d/ OR src/f", &["--all", "-Gnothing"]),
         (
             "zeta author:ann committer:example.net",
@@ -281,7 +281,7 @@ fn searches_of_the_history_equal_git_log() {
     assert_eq!(first["results"][0]["chunks"][0]["start"]["line"], 3, "{first}");
     assert_eq!(first["facets"]["author"].as_array().unwrap().len(), 3, "{first}");
 
-    // Each push is a segment, so these are merged. The older commits stay searchable meanwhile.
+    // Each push adds a segment, so nine pushes cause a merge. The older commits stay searchable meanwhile.
     for number in 0..9 {
         git.write("secret.txt", format!("password {number}\n").as_bytes());
         git.commit("Add a password");

@@ -47,7 +47,7 @@ fn every_client_shows_the_commit_that_removed_a_function() {
     assert_has(&told(removal), &[&title, " a: Add prices\n-11:fn cart_10() {}"]);
     assert_has(&told("type:commit taxes"), &[short, " a: Add prices\n4:So do taxes."]);
 
-    // The name alone is enough on the search page.
+    // The search page falls back to the history for a name that the code no longer has.
     let page = |query: &str| server.get(&format!("/search?q={}", escape(query))).text();
     let old_line = format!("/r/owner/shop/-/file/cart.rs?rev={commit}~1#L11");
     let shown = [&link, "Add prices", "class=\"del\"", "<mark>cart_10</mark>", &old_line];

@@ -250,7 +250,7 @@ fn zoekts_clients_are_understood() {
         assert!(reply.json()["Error"].is_string(), "{}", reply.text());
     }
 
-    // Ids restrict the answer, in any capitalisation of the field.
+    // `RepoIDs` restricts the answer, and the field's name is case-insensitive.
     let id = &file["RepositoryID"];
     for (name, ids, files) in
         [("RepoIDs", json!([id]), 1), ("RepoIds", json!([1]), 0), ("repoids", json!([]), 0)]

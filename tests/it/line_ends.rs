@@ -37,7 +37,7 @@ impl Interface {
     fn paths(self, server: &Server, query: &str) -> Vec<String> {
         let names = |list: &Value, name: &str| -> Vec<String> {
             let list = list.as_array().into_iter().flatten();
-            // Other events list filters, which lack this field.
+            // Entries without this field are skipped, such as the filters in a stream's other events.
             list.filter_map(|one| Some(one[name].as_str()?.to_owned())).collect()
         };
         let mut paths = match self {

@@ -26,7 +26,7 @@ fn pages_mark_characters_that_change_the_order_of_others() {
     ] {
         let reply = server.get(&page);
         assert_eq!(reply.status, 200, "{page}: {}", reply.text());
-        // Copying gives the unchanged path.
+        // The copy buttons keep the raw path, so their attributes are excluded from the check.
         let text = reply.text().replace(&format!("data-copy=\"{name}/{name}\""), "");
         let text = text.replace(&format!("data-copy=\"{name}\""), "");
         assert!(text.contains(">U+202E</span>gpj.exe"), "{page}: {text}");

@@ -101,7 +101,7 @@ fn any_readable_commit_is_searched_as_git_grep_does() {
     }
     let too_old = server.search("rev:2019-12-31", "").json();
     assert!(too_old["skipped"][0]["message"].as_str().unwrap().contains("that old"), "{too_old}");
-    // Each name counts as a commit, even if all name the same one.
+    // Each `rev:` counts towards the limit of commits, even if all resolve to the same commit.
     let dates = |count: u32| {
         let dates: Vec<String> =
             (0..count).map(|year| format!("rev:{}-01-01", 2021 + year)).collect();

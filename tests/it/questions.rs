@@ -194,7 +194,7 @@ fn a_stream_sends_related_results_after_the_matches() {
 #[test]
 fn a_request_with_related_results_counts_as_one_search() {
     let (_git, server) = indexed();
-    // With matches and related results, the same from the cache, only related results, and forced.
+    // Four cases: matches with related results, the same from the cache, related results only, and a forced question.
     for (query, mode) in [(FEW, ""), (FEW, ""), (QUESTION, ""), (QUESTION, "&mode=question")] {
         assert!(server.search(query, mode).json().get("related").is_some());
     }

@@ -12,7 +12,8 @@ use crate::harness::{
 };
 
 const WAIT: Duration = Duration::from_secs(60);
-/// Longest time for an answer without Redis on a busy machine. Without deadlines, it would take much longer.
+/// Time limit for an answer on a busy machine while Redis is down. A server that waited for Redis would take much
+/// longer.
 const SOON: Duration = Duration::from_secs(2);
 const QUERY: &str = "needle";
 
@@ -330,7 +331,7 @@ fn nodes_of_a_cluster_cache_their_parts() {
     let hits = || -> u64 {
         (0..3).map(|node| lookups(&cluster.get(node, "/metrics").text(), "first-page")[0]).sum()
     };
-    // Page sizes for which the cached parts suffice, and for which more results are needed.
+    // The cached parts suffice for some of these page sizes, but not for all.
     for size in [1, 7, 50, 119, 120, 200] {
         let parameters = format!("&pageSize={size}&facets={}", size % 2 == 0);
         let all: Vec<Value> =

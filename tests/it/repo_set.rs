@@ -32,7 +32,7 @@ fn branches_and_name_of_an_indexed_repository_can_be_changed() {
     let changed: Value = serde_json::from_str(succeeded(&changed)).unwrap();
     assert_eq!(changed["revisions"].as_array().unwrap().len(), 2, "{changed}");
     assert_eq!(server.paths("needle branch:next").len(), 2);
-    // Only content that no other branch has is read for the new one.
+    // Indexing the new branch reads only content that no other branch has.
     let events = server.get("/api/v1/repos/owner%2Fshop/events").json();
     let indexed: Vec<&str> = events["events"]
         .as_array()

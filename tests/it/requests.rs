@@ -161,7 +161,7 @@ fn a_second_decision_names_the_first_decider() {
 fn requests_of_others_are_not_there() {
     let (gits, team) = (["a", "b", "c", "d"].map(repository), Team::new());
     let (ann, bob) = (team.user("ann", "developer"), team.user("bob", "developer"));
-    // The requests alternate, so that others are in between.
+    // Ann and Bob take turns, so that each one's list has to skip the other's requests.
     let of = |user: &User<'_>, number: usize| user.request(&gits[number].url());
     let made = [of(&ann, 0), of(&bob, 1), of(&ann, 2), of(&bob, 3)];
 
@@ -277,7 +277,7 @@ fn a_killed_server_finishes_what_was_approved() {
     std::thread::scope(|scope| {
         for id in &made {
             let approve = Request::new("POST", &format!("/api/v1/requests/{id}/approve"));
-            // Most requests are interrupted.
+            // The kill interrupts most of these requests.
             scope.spawn(move || approve.try_send(address).is_ok());
         }
         wait_until("approved", || !ids(&approved(&server)).is_empty());

@@ -189,7 +189,7 @@ fn a_slow_node_is_not_waited_for_where_another_has_the_same() {
     cluster.copied(12);
     let ask = || cluster.search(0, "haystack", "&facets=true").json();
     let before = substance(&ask());
-    // One in ten calls may be repeated on another node.
+    // At most one call in ten is hedged, so these searches build up the budget for a hedge.
     for _ in 0..20 {
         assert_eq!(substance(&ask()), before);
     }

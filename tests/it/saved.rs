@@ -302,7 +302,7 @@ fn all_nodes_of_a_cluster_know_a_set() {
     succeed(&["set", "list"]);
     succeed(&["set", "default", "two"]);
     cluster.wait_until("the default applies", || found("needle") == "api secret");
-    // Searches go on without the catalog, and a set is never taken for all repositories.
+    // Without the catalog, searches continue. A set that cannot be read is an error, not a search of everything.
     way.cut();
     assert_eq!(found("needle"), "api secret");
     assert_eq!(cluster.search(1, "set:two needle", "").status, 503);

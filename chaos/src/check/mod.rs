@@ -23,8 +23,8 @@ pub(crate) struct Verdict {
     /// Violations, with the times when they were seen.
     pub(crate) violations: Vec<String>,
     pub(crate) answers: usize,
-    /// Number of complete answers with an older commit than an earlier answer, if no node had reported the newer one as
-    /// indexed. This is allowed.
+    /// Number of complete answers that had an older commit than an earlier answer. This is allowed until a node reports
+    /// the newer commit as indexed.
     pub(crate) stepped_back: usize,
     pub(crate) maps: usize,
     /// Number of changes of an owner that were seen.

@@ -34,9 +34,9 @@ impl Floor {
 pub(super) struct Repository {
     /// Ids of the commits, with the times when they may have appeared.
     pub(super) commits: Vec<(String, Micros)>,
-    /// When the repository was first requested.
+    /// When adding the repository was first requested.
     pub(super) add_begun: Option<Micros>,
-    /// When that was first acknowledged.
+    /// When adding the repository was first acknowledged.
     pub(super) added: Option<Micros>,
     /// When its removal was first requested.
     pub(super) remove_begun: Option<Micros>,
@@ -100,7 +100,7 @@ fn take(operation: &Operation, numbers: &HashMap<&str, u32>, facts: &mut Model) 
                 repository.promise(begun);
             }
         }
-        // The judge's own requests are no earlier promises.
+        // The judge's syncs come after the run, so they do not count as promises.
         (Call::Sync(_), Answer::Accepted) if operation.client != JUDGE => repository.promise(begun),
         (Call::Remove(_), answer) => {
             earlier(&mut repository.remove_begun, begun);

@@ -243,7 +243,7 @@ impl Fault<'_> {
         let node = &self.world.nodes[victim];
         node.signal(Signal::SIGTERM)?;
         let after = self.random.below(600);
-        // The node may have finished by then.
+        // The node may finish its drain before it is killed.
         let is_through = node.wait(Duration::from_millis(after))?.is_some();
         if !is_through {
             node.kill()?;

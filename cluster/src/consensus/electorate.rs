@@ -9,11 +9,11 @@ use super::types::{Metrics, RaftId};
 /// The voters, as set by one log entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Electorate {
-    /// Index of that entry. Of two electorates, the one with the higher index is newer.
+    /// Index of the log entry that set the voters. Of two electorates, the one with the higher index is newer.
     pub since: u64,
     /// The voters; during a change, the old set and the new one. A majority of each has to agree.
     pub sets: Vec<BTreeSet<RaftId>>,
-    /// Whether the entry is committed and no change is in progress.
+    /// Whether that log entry is committed and no change of the voters is in progress.
     pub is_settled: bool,
 }
 

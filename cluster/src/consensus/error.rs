@@ -51,7 +51,7 @@ pub enum ConsensusError {
     Stopped(String),
     #[error("the Raft group has not {what} after {after:?}")]
     Timeout {
-        /// The missing result, in the past tense.
+        /// What did not happen in time, as a past participle that completes the error message.
         what: &'static str,
         after: Duration,
     },
@@ -81,7 +81,7 @@ pub enum ProposeError {
     #[error("{id} is {behind} entries behind and cannot become a voter yet")]
     Behind {
         id: RaftId,
-        /// Number of log entries that it lacks; all of them if it never answered.
+        /// Number of log entries that the learner lacks; all of them if it never answered.
         behind: u64,
     },
     #[error("{0} is the last voter of the Raft group")]

@@ -19,7 +19,7 @@ pub(crate) const SNAPSHOT_CHUNK_BYTES: u64 = 1 << 20;
 pub(crate) const SNAPSHOT_EVERY: u64 = 512;
 /// Number of entries that are kept before the snapshot, for followers that are a little behind.
 pub(crate) const LOG_KEPT: u64 = 256;
-/// Number of entries behind which a follower gets the snapshot instead of the log.
+/// A follower that lacks more entries than this gets the snapshot instead of the log.
 pub(crate) const LAG_FOR_SNAPSHOT: u64 = 2 * SNAPSHOT_EVERY;
 /// Number of entries that a learner may lack when it becomes a voter.
 pub(crate) const LAG_FOR_VOTE: u64 = 64;

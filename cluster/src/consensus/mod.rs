@@ -204,7 +204,7 @@ impl Consensus {
     /// Creates the group with this node as its only voter, and then the map. Only the node that claimed the cluster may
     /// call this; it may do so at each start.
     pub async fn initialize(&self) -> Result<(), ConsensusError> {
-        // The group exists since an earlier start. Its leader creates the map before the first change.
+        // An earlier start created the group. Its leader creates the map before the first change.
         if self.has_log() {
             return Ok(());
         }

@@ -63,7 +63,6 @@ pub(crate) struct MemberConnection {
 
 type Failure<E> = RPCError<RaftId, RaftNode, RaftError<RaftId, E>>;
 
-/// The reason why a message has no usable answer.
 enum CallError {
     TooLarge(CodecError),
     Transport(TransportError),

@@ -17,7 +17,7 @@ use super::store::{DiskScheduler, Identity, SnapshotData, StateMachine, Store};
 use super::types::{LogId, Membership, RaftId, RaftNode, SnapshotMeta};
 use crate::shard_map::ShardMap;
 
-/// The Raft file of a node that does not run. It is locked while this exists.
+/// The Raft file of a stopped node. The file is locked until this value is dropped.
 pub struct RaftDisk {
     folder: PathBuf,
     store: Store,

@@ -31,7 +31,7 @@ pub struct Status {
     pub role: Role,
     /// The highest term that the node has seen.
     pub term: u64,
-    /// The leader of that term.
+    /// The leader of `term`, if the node knows it.
     pub leader: Option<RaftId>,
     pub leader_node: Option<RaftNode>,
     /// The voters; during a change, both the old and the new ones.
@@ -67,7 +67,7 @@ impl Status {
         let stopped = metrics.running_state.as_ref().err().map(ToString::to_string);
         let role = match &stopped {
             Some(_) => Role::Stopped,
-            // Its knowledge of the group becomes outdated while it waits.
+            // While the node waits for disk space, the role in its metrics may be out of date.
             None if store.is_full() => Role::Waiting,
             None => role(metrics.state),
         };

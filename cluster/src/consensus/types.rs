@@ -59,10 +59,11 @@ impl fmt::Display for RaftNode {
     }
 }
 
-/// A log entry of this application.
+/// The payload of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Request {
-    /// Creates the map with the claimed values. Changes nothing if there already is a map.
+    /// Creates the map with the cluster id and the number of shards that were claimed in cold storage. Changes nothing
+    /// if there already is a map.
     Create {
         cluster: Uuid,
         shards: u32,

@@ -1,4 +1,4 @@
-//! Settings of the gossip, and the errors of a node that cannot take part.
+//! Settings and errors of the gossip.
 
 use std::io;
 use std::net::SocketAddr;

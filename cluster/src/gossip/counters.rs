@@ -14,10 +14,10 @@ const LOG_EVERY: Duration = Duration::from_secs(60);
 
 /// How long the address of a node with a wrong clock is remembered.
 const CLOCK_MEMORY: Duration = Duration::from_secs(60);
-/// Maximum number of these addresses.
+/// Maximum number of remembered addresses of nodes with wrong clocks.
 const CLOCKS_REMEMBERED: usize = 16;
 
-/// Totals since the start.
+/// Packet counts since the node started.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Refused packets for every reason, including those that never occurred.
@@ -65,7 +65,7 @@ impl AtomicCounters {
         }
     }
 
-    /// Returns the addresses of the last minute.
+    /// Returns the senders whose clocks were wrong within [`CLOCK_MEMORY`], and forgets older ones.
     fn clocks_off(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Instant>> {
         let mut clocks_off = self.clocks_off.lock();
         clocks_off.retain(|_, at| at.elapsed() < CLOCK_MEMORY);

@@ -20,7 +20,7 @@ const MAX_LOAD: u32 = 100_000;
 /// Resolution of the free disk space in gossip.
 const DISK_STEPS: u64 = 1_024;
 
-/// The facts that a node gossips about itself. The addresses, Raft id, version and zone are fixed while it runs.
+/// A node's gossiped state. The addresses, Raft id, version and zone are fixed while the node runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Facts {
     /// `host:port` of the HTTP API.

@@ -19,7 +19,7 @@ pub struct GroupFacts {
     pub committed: u64,
 }
 
-/// Voters whose election into the group is committed.
+/// The voters of a committed membership entry in the Raft log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KnownVoters {
     /// Index of the log entry that made them voters.

@@ -30,10 +30,9 @@ pub const DISK_TOTAL: &str = "disk.total";
 /// Free bytes on the disk, in steps of about a thousandth of the disk.
 pub const DISK_FREE: &str = "disk.free";
 pub const SHARDS_SERVING: &str = "shards.serving";
-/// Followed by the number of a block of 256 shards: sizes of those that the node owns.
+/// Prefix of the keys with the sizes of the node's own shards. The number of a block of 256 shards follows it.
 pub const SHARD_SIZES: &str = "shards.sizes.";
-/// Followed by the number of a block: sizes of owned shards that are read-only, because the node cannot reach the
-/// database.
+/// Like [`SHARD_SIZES`], for owned shards that are read-only because the node cannot reach the database.
 pub const READ_ONLY_SIZES: &str = "shards.read-only.";
 /// Progress of the shards that are being restored or copied to the node; empty if there are none.
 pub const RESTORES: &str = "restores";

@@ -68,7 +68,7 @@ pub struct NodeSample {
     pub updates: Vec<(String, String)>,
     /// Whether chitchat's failure detector treats the node as dead.
     pub suspected: bool,
-    /// Time without a heartbeat after which it will.
+    /// Time without a heartbeat after which the failure detector treats the node as dead.
     pub detection_timeout: Option<Duration>,
 }
 
@@ -91,7 +91,7 @@ struct TrackedNode {
     /// `None` if the name is invalid.
     name: Option<NodeName>,
     heartbeat: u64,
-    /// Measured by the [`RunningClock`] clock.
+    /// When the heartbeat last grew, by the [`RunningClock`].
     grew_at: Duration,
     has_grown: bool,
     version: u64,

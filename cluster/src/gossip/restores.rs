@@ -27,7 +27,7 @@ impl RestoreProgress {
     }
 }
 
-/// Formats the first [`MAX_GOSSIPED`] of them.
+/// Formats the progress of the first [`MAX_GOSSIPED`] shards.
 pub(super) fn write(restores: &BTreeMap<ShardId, RestoreProgress>) -> String {
     let one = |(shard, restoring): (&ShardId, &RestoreProgress)| {
         format!("{}:{}:{}:{}", shard.0, restoring.done, restoring.total, restoring.elapsed_ms)

@@ -43,7 +43,7 @@ pub const MIN_KEY_BYTES: usize = 32;
 pub const MAX_SKEW_MS: u64 = 120_000;
 /// Number of sending processes that are remembered. Only those with the cluster key count.
 const MAX_SESSIONS: usize = 4_096;
-/// Number of packets by which those of one sender may arrive out of order.
+/// Size of the replay window: a packet may arrive this many packets late.
 const WINDOW: u64 = 128;
 
 type KeyId = [u8; 4];
@@ -290,7 +290,7 @@ impl Opener {
         let opened = session_key.open_in_place(nonce(header.counter), aad, &mut text);
         let length = opened.map_err(|_| Rejection::Forged)?.len();
         text.truncate(length);
-        // Only now is the timestamp known to be authentic.
+        // The timestamp is checked after decryption, which authenticates it.
         if header.sent_ms.abs_diff(now_ms) > MAX_SKEW_MS {
             return Err(Rejection::Clock);
         }

@@ -55,7 +55,7 @@ impl Seals {
     }
 }
 
-/// Passes a socket that is already bound to chitchat, which expects to open it.
+/// Gives chitchat a socket that is already bound; chitchat expects a transport to open its own.
 pub struct SealedTransport {
     socket: Mutex<Option<SealedSocket>>,
 }

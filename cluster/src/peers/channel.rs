@@ -64,7 +64,7 @@ impl Identity {
     }
 }
 
-/// Converts a node's name or a cluster's id. Both are ASCII, so this does not fail.
+/// Converts a node's name or a cluster's id to a header value. Both are ASCII, so this does not fail.
 pub(super) fn header(text: &str) -> Result<http::HeaderValue, PeersError> {
     http::HeaderValue::from_str(text).map_err(|_| PeersError::Library)
 }

@@ -148,7 +148,7 @@ impl Sessions {
     }
 }
 
-/// Which of a process's last calls have arrived.
+/// Records which of a process's recent calls have arrived, to refuse replays.
 struct ReplayWindow {
     highest: u64,
     /// A ring: bit `counter % WINDOW` for each of the last [`WINDOW`] counters.
@@ -285,7 +285,7 @@ mod tests {
             Claim { from: "c", ..claim() },
             Claim { to: "c", ..claim() },
             Claim { method: "/x/Z", ..claim() },
-            // The same letters, divided differently.
+            // The same characters, split differently between the fields.
             Claim { from: "ab", to: "", ..claim() },
         ];
         for other in others {

@@ -101,7 +101,7 @@ pub struct Plan {
     pub homeless: Vec<ShardId>,
 }
 
-/// The owner that each shard lost a moment ago.
+/// The previous owner of each shard that has just lost its owner.
 pub(crate) type FormerOwners = BTreeMap<ShardId, NodeName>;
 
 /// Finds holders for shards that have too few, and releases surplus replicas. A replica is promoted to owner before

@@ -1,7 +1,7 @@
 //! Balances owned shards. Owning a shard costs more than holding a copy, since the owner writes it and serves its
 //! searches.
 //!
-//! Each move makes the nodes more alike, so no further plan follows one that was carried out.
+//! Each move reduces the imbalance, so once a plan is carried out, the next plan is empty.
 
 use std::cmp::Reverse;
 
@@ -117,8 +117,7 @@ fn distance(world: &Planner, shard: usize, wanted: u64) -> u64 {
     world.weight(shard).abs_diff(wanted)
 }
 
-/// Returns whether a move brings the two nodes closer to each other, its shard is not pinned, and the limit of moves is
-/// not reached.
+/// Returns whether a move improves the balance, its shard is not pinned, and the limit of moves is not reached.
 fn is_better(world: &Planner, (shard, to): Move) -> bool {
     if world.moves_left == 0 {
         return false;

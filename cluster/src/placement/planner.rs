@@ -13,7 +13,7 @@ use crate::name::{NodeName, ShardId};
 pub(super) struct Planner<'a> {
     pub(super) input: &'a Input,
     pub(super) names: Vec<&'a NodeName>,
-    /// Looked up once for each holder of each shard.
+    /// Each node's index. A hash map, because it is read for every holder of every shard.
     numbers: HashMap<&'a NodeName, usize>,
     nodes: Vec<&'a Node>,
     pub(super) shards: Vec<Holders>,
@@ -27,7 +27,7 @@ pub(super) struct Planner<'a> {
     own_share: Vec<u64>,
     zones: usize,
     ring: Ring<'a>,
-    /// The owner that each shard lost a moment ago, which still has its files.
+    /// The previous owner of each shard that has just lost its owner. That node still has the shard's files.
     former: &'a FormerOwners,
     /// How many more moves for balance the plan may have.
     pub(super) moves_left: usize,
@@ -172,7 +172,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns whether a move brings the nodes' [`Self::ownership`] closer together. Each such move reduces the sum of
-    /// the squares, so the moves come to an end.
+    /// the squared loads, so balancing terminates.
     pub(super) fn improves_balance(&self, shard: usize, from: usize, to: usize) -> bool {
         // All values are doubled. Half of an odd weight would be rounded, and a shard could move back and forth
         // forever.

@@ -67,7 +67,7 @@ impl From<ProposeError> for ProposeFailure {
     fn from(error: ProposeError) -> Self {
         match error {
             ProposeError::NotLeader { leader } => Self::NotLeader { leader },
-            // Other members may continue, so another node is asked.
+            // Only this member has stopped, so the caller should ask another node.
             ProposeError::Stopped(_) => Self::NotLeader { leader: None },
             ProposeError::Timeout { after } => Self::Timeout(after),
             ProposeError::Behind { .. } | ProposeError::ChangeUnderWay(_) => {

@@ -18,8 +18,8 @@ const PROPOSE_DEADLINE: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DrainReport {
     pub handed_over: Vec<ShardId>,
-    /// Shards that this node still owns in the map. They are served again when it is back, or after its heartbeat
-    /// timeout.
+    /// Shards that this node still owns in the map. They are served again when the node restarts, or when its heartbeat
+    /// times out and they get new owners.
     pub left: Vec<ShardId>,
     /// Whether all shards were uploaded and closed in time.
     pub closed: bool,
@@ -50,7 +50,7 @@ impl Supervisor {
         // Shards that no node has taken are at least uploaded.
         self.set_mode(Mode::Close);
         let closed = timeout_at(end, self.everything_closed()).await.is_ok();
-        // Even if the shards took all of the time, the group gets a little more.
+        // Handing over the vote gets a little time even if the shards used up the deadline.
         let vote_end = (end + deadline / 10).min(Instant::now() + VOTE_TIMEOUT);
         let spared = timeout_at(vote_end, self.wait_until_vote_is_spare()).await.is_ok();
         if !spared {
@@ -64,8 +64,8 @@ impl Supervisor {
         DrainReport { handed_over, left, closed, spared }
     }
 
-    /// Makes the node of this name a member that stays, after [`Self::drain`] marked it as leaving. Needed when a node
-    /// stops because another one has its name.
+    /// Clears the leaving mark that [`Self::drain`] set on this node's name. A node that stops because a newer node has
+    /// its name must do so, or the newer node would get no shards.
     pub async fn release_name(&self) {
         let Some(join) = join_command(self.router().me(), self.membership()) else { return };
         if let Err(error) = self.proposals().propose(&join, PROPOSE_DEADLINE).await {
@@ -148,7 +148,7 @@ impl Supervisor {
         })
     }
 
-    /// Returns whether another node takes shards.
+    /// Returns whether another node can take this node's shards.
     fn can_be_taken(&self, map: &ShardMap) -> bool {
         let peers = self.membership().peers();
         map.members().iter().any(|(name, member)| {

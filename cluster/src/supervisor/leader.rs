@@ -72,7 +72,7 @@ impl Leader {
         let actions = decide(&situation);
         let is_moving =
             |action: &Action| matches!(action, Action::Propose(Command::BeginMove { .. }));
-        // More moves may be needed once these have ended, so balance is recorded only when there are none.
+        // The current moves may not be enough, so the cluster counts as balanced only if no move was decided.
         let has_balanced =
             raft.leads && decide::checks_balance(&situation) && !actions.iter().any(is_moving);
         if has_balanced && (is_confirmed || actions.is_empty()) {

@@ -38,7 +38,7 @@ pub struct Observations {
     former_owners: BTreeMap<ShardId, (NodeName, Duration)>,
 }
 
-/// Stopping or stopped voters, of which the group still needs one that runs.
+/// Voters that are stopping or gone, while the remaining voters are no majority and a stopping one still votes.
 #[derive(Clone, Debug)]
 pub(super) struct Departure {
     pub voters: BTreeSet<RaftId>,
@@ -200,7 +200,7 @@ impl Observations {
             let has_other_disk = peers.get(name).is_some_and(|peer| {
                 peer.alive() && peer.raft_id.is_some_and(|raft_id| raft_id != *id)
             });
-            // A node that stops says so by gossip. This one was drained but continues to run.
+            // A stopping node gossips `draining`. A leaving member that does not was drained and continues to run.
             let is_drained = map.members().get(name).is_some_and(|member| member.leaving)
                 && peers.get(name).is_some_and(|peer| peer.alive() && !peer.draining);
             has_other_disk || is_drained || !map.members().contains_key(name)
@@ -272,7 +272,7 @@ impl Observations {
         now.saturating_sub(self.same_since)
     }
 
-    /// Returns the stopping voters that the group still needs, and how long this has been so.
+    /// Returns the stopping voters that the group still needs, and how long it has needed them.
     pub(super) fn departure(&self, now: Duration) -> Option<(&Departure, Duration)> {
         let departure = self.departure.as_ref()?;
         Some((departure, now.saturating_sub(departure.since)))

@@ -15,7 +15,7 @@ use crate::shard_map::{Command, Outcome};
 const MAX_REDIRECTS: usize = 4;
 /// Maximum number of nodes that are asked before a pause.
 const MAX_NODES_ASKED: usize = 64;
-/// Elections take seconds, so a short pause is enough.
+/// Delay between two rounds of looking for the leader. Elections take seconds, so this adds little.
 const PAUSE: Duration = Duration::from_millis(200);
 const CALL_DEADLINE: Duration = Duration::from_secs(5);
 

@@ -237,7 +237,7 @@ impl Reconciler {
 async fn propose_progress(proposals: &Proposals, command: Command) -> Result<(), StepError> {
     let outcome = proposals.propose(&command, PROPOSE_DEADLINE).await?;
     match outcome.first() {
-        // The move has ended otherwise; the map shows how.
+        // These two refusals mean that the move has already ended or was cancelled.
         None | Some(Ok(()) | Err(Refusal::StaleEpoch { .. } | Refusal::NotMoving(_))) => Ok(()),
         Some(Err(refusal)) => Err(super::ProposeFailure::Failed(refusal.to_string()).into()),
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// The defaults suit a cluster in production.
+/// The leader's timeouts and limits. The defaults suit a cluster in production.
 #[derive(Clone, Debug)]
 pub struct Rules {
     /// A member that is silent for longer is dead and loses its shards.

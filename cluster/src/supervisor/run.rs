@@ -20,12 +20,13 @@ use crate::name::NodeName;
 use crate::router::Router;
 use crate::shard_map::{Command, ShardMap};
 
-/// For this long after its start, and at least until that is committed, a node announces its return when the map says
-/// that it leaves. Such an entry dates from before the restart; a later one means that the running node was drained.
+/// Time after a start during which a node proposes to rejoin whenever the map marks it as leaving; the time is extended
+/// until one proposal is committed. Such a mark dates from before the restart, while a later one means that an operator
+/// drained the node.
 const REJOIN_PERIOD: Duration = Duration::from_secs(30);
 /// Interval of the check whether the map marks this node as leaving.
 const REJOIN_INTERVAL: Duration = Duration::from_secs(1);
-/// Time limit for one attempt.
+/// Time limit for one proposal to rejoin.
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug)]
@@ -197,7 +198,7 @@ fn spawn_monitored(
     watching.abort_handle()
 }
 
-/// Returns the command that makes a node a member that stays; `None` before gossip shows the node.
+/// Returns the command that adds a node as a member and clears its leaving mark; `None` before gossip shows the node.
 pub(super) fn join_command(name: &NodeName, membership: &dyn MembershipApi) -> Option<Command> {
     let peers = membership.peers();
     let peer = peers.get(name)?;

@@ -10,7 +10,7 @@ use crate::shard_map::ShardMap;
 pub(super) struct Sizes(BTreeMap<ShardId, u64>);
 
 impl Sizes {
-    /// Reads the reported sizes. A former owner's report counts only for a shard without any other.
+    /// Reads the reported sizes. A former owner's report is used only if no other size is known for the shard.
     pub fn learn(&mut self, map: &ShardMap, peers: &PeersView) {
         for (name, peer) in peers {
             for (shard, bytes) in &peer.shard_bytes {

@@ -240,10 +240,10 @@ mod tests {
         let (replicate, tell) = (Some(Step::Replicate(Epoch(1))), Some(Step::TellCopied(Epoch(1))));
         assert_eq!(step_of_node_1(&map, None, None), replicate);
         assert_eq!(step_of_node_1(&map, Some((1, HostedState::Opening)), None), None);
-        // With a host that makes copies, then with one that does not.
+        // First with a host that makes copies, then with a host that does not.
         assert_eq!(step_of_node_1(&map, Some((1, HostedState::Replica)), None), tell);
         assert_eq!(step_of_node_1(&map, None, Some(1)), tell);
-        // A failed shard from before is no copy.
+        // A shard that failed earlier does not count as a copy.
         assert_eq!(step_of_node_1(&map, Some((1, HostedState::Failed)), None), Some(Step::Release));
         // The owner continues to write until the copy is reported.
         assert_eq!(step(&map, Some((1, HostedState::Serving)), None), None);
@@ -292,7 +292,7 @@ mod tests {
         map.apply(Command::Copied { shard: SHARD, seen: Epoch(1) });
         let (hand_over, end) = (Some(Step::HandOver(Epoch(1))), Some(Step::EndMove(Epoch(1))));
         assert_eq!(step(&map, Some((1, HostedState::Serving)), None), hand_over);
-        // With a host that continues to serve, then with one that does not.
+        // First with a host that continues to serve, then with a host that does not.
         assert_eq!(step(&map, Some((1, HostedState::HandedOver)), Some(1)), end);
         assert_eq!(step(&map, None, Some(1)), end);
         // After a restart the upload is no longer certain.

@@ -30,7 +30,7 @@ pub struct PeerView {
     pub generation: u64,
     /// gRPC address, `host:port`.
     pub grpc: String,
-    /// The id of its disk; `None` before the node announces one.
+    /// The id of the node's disk; `None` before the node announces one.
     pub raft_id: Option<RaftId>,
     /// The newest committed voters that the node has heard of.
     pub electorate: Option<Electorate>,
@@ -45,7 +45,7 @@ pub struct PeerView {
     pub full: bool,
     pub map_version: u64,
     pub shards_serving: u32,
-    /// Sizes of the shards that it owns.
+    /// Sizes of the shards that the node owns.
     pub shard_bytes: BTreeMap<ShardId, u64>,
     /// Time since its heartbeat last changed, by this node's clock.
     pub heartbeat_age: Duration,

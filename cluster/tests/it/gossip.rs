@@ -323,7 +323,7 @@ async fn two_halves_find_each_other() {
 #[tokio::test]
 async fn facts_larger_than_a_message_arrive() {
     let first = start("a", 1, &[]).await;
-    // This is more than fits into several messages of the largest size.
+    // These sizes fill several messages of the largest size.
     let sizes = (0..65_536u32).map(|shard| {
         (ShardId(shard), u64::from(shard.wrapping_mul(2_654_435_761)) << (shard % 30))
     });

@@ -305,7 +305,7 @@ impl Authority {
         Self(Issuer::new(params, key), certificate)
     }
 
-    /// Returns certificates for a node that trusts those of `trusted`.
+    /// Issues a node's certificate. The node trusts the authority `trusted`.
     fn certify(&self, server_name: &str, trusted: &Self) -> PeerTls {
         let key = KeyPair::generate().unwrap();
         let params = CertificateParams::new(vec![server_name.to_owned()]).unwrap();

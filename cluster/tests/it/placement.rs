@@ -179,7 +179,7 @@ proptest! {
         let plan = rebalance(&input);
         for change in &plan.changes {
             prop_assert_eq!(change.reason, Reason::Balance);
-            // With several copies, some may have to make room for others.
+            // With replicas, a copy may also move to an old node to make room for another copy.
             let is_new = |node: &NodeName| (nodes..nodes + joining).any(|new| *node == name(new));
             prop_assert!(copies > 1 || change.copied_to.iter().all(is_new), "{:?}", change);
         }
@@ -257,7 +257,7 @@ fn a_pin_holds() {
         shard.pin = Some(name(2));
     }
     assert_eq!(rebalance(&input), Plan::default());
-    // It does not hold if the node is gone.
+    // The pin is ignored if its node is dead.
     input.nodes.get_mut(&name(2)).unwrap().state = NodeState::Dead;
     let plan = repair(&input);
     assert_eq!(plan.changes.len(), 12);

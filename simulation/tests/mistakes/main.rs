@@ -18,8 +18,8 @@ fn signs(mistake: Mistake) -> &'static [&'static str] {
         Mistake::NoEpochCheck => {
             &["says that it is complete, without", "acknowledged and are lost"]
         }
-        // Alternatively, openraft itself detects that it leads under an outdated vote, or that a leader has another
-        // entry in place of a committed one.
+        // openraft may detect this bug before the checker does: a node leads under an outdated vote, or a leader has
+        // another entry in place of a committed one.
         Mistake::VoteNotSynced => {
             &["has applied entry", "has another shard map", "vote must be", "<= self.committed()"]
         }

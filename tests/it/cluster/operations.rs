@@ -381,7 +381,7 @@ fn a_node_that_is_slow_is_suspected_and_a_drain_does_not_wait_for_it_longer_than
     let mut cluster = Cluster::start(2, &settings);
     cluster.settled(0, 2);
     cluster.settled(1, 2);
-    // Only one of the two nodes votes, and the other has to have the same state of the group.
+    // Only one of the two nodes votes. Both must report the same leader, voters and term.
     cluster.wait_for(0, "known to both", |status| {
         let other = &cluster.status(1)["raft"];
         ["leader", "voters", "term"].iter().all(|key| status["raft"][key] == other[key])
@@ -426,7 +426,7 @@ fn handing_over_and_answering_have_one_limit_together() {
     let begun = Instant::now();
     cluster.signal(1, "-TERM");
     assert_eq!(cluster.ended(1), "exit status: 0");
-    // Waiting for the open request would take as long again.
+    // Draining and waiting for the open request share one limit; separate limits would double the time.
     assert!(begun.elapsed() < Duration::from_secs(12), "{:?} of 8 s", begun.elapsed());
     cluster.signal(0, "-CONT");
     drop(waiting);

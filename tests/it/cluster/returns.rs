@@ -118,7 +118,7 @@ fn a_node_that_is_back_is_ready_when_it_knows_whom_to_ask() {
     assert_eq!(found(&answer), wanted);
 }
 
-/// Kubernetes starts the pods of a StatefulSet like this: each one after the previous one is ready.
+/// Kubernetes starts each pod of a StatefulSet only after the previous one is ready.
 #[test]
 fn a_node_that_does_not_vote_is_ready_before_the_others_are_there() {
     let repositories = repositories(6);
@@ -184,7 +184,7 @@ fn a_node_that_ends_late_for_another_one_with_its_name_does_not_make_that_leave(
     let gossip = &later.facts()["gossip"];
     let is_later = |node: &Value| node["gossip"] == *gossip && node["shardsOwned"] != 0;
     cluster.wait_until("a member", || is_later(&cluster.status(0)["nodes"][1]));
-    // The new node announces its return repeatedly, and there is no event for the last time.
+    // The new node repeats its announcement for a while, and no event marks the last repetition.
     std::thread::sleep(Duration::from_secs(3));
     cluster.signal(1, "-CONT");
     let ended = cluster.ended(1);

@@ -10,7 +10,7 @@ use serde_json::Value;
 /// Status, a header, and body.
 type Answer = (u16, String, Value);
 
-/// The server. It accepts requests without a login.
+/// Accepts requests without a login.
 pub struct ApiHost {
     address: SocketAddr,
     answers: Arc<Mutex<HashMap<String, Answer>>>,

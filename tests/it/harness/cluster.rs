@@ -38,7 +38,7 @@ pub struct Cluster {
     again: Vec<Child>,
     /// Further output of `cluster dev`.
     lines: Mutex<Receiver<String>>,
-    /// Lines about nodes that have exited, until [`Self::ended`] looks for them.
+    /// Output lines about exited nodes that [`Self::ended`] has not consumed yet.
     endings: Vec<String>,
 }
 
@@ -215,7 +215,7 @@ impl Cluster {
         (0..self.nodes.len()).for_each(|node| self.uploaded(node));
     }
 
-    /// Waits until there are this many copies of shards, with everything that was committed before.
+    /// Waits until this many replicas exist and have everything that was committed before the call.
     #[track_caller]
     pub fn copied(&self, copies: u64) {
         let all = |name: &str| -> Vec<f64> {

@@ -1,4 +1,4 @@
-//! Git repositories for indexing.
+//! Temporary git repositories for the server to index.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -50,7 +50,6 @@ impl GitHost {
         Self { address, state }
     }
 
-    /// Replaces the accepted account.
     pub fn change_account(&self, account: &str) {
         self.state.lock().unwrap().account = account.to_owned();
     }
@@ -80,7 +79,7 @@ impl GitHost {
         self.state.lock().unwrap().refused.insert(path.to_owned(), status.to_owned());
     }
 
-    /// Returns the `Authorization` headers that were received.
+    /// Returns the `Authorization` header of each request so far.
     pub fn seen(&self) -> Vec<String> {
         self.state.lock().unwrap().seen.clone()
     }

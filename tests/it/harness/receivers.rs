@@ -1,4 +1,4 @@
-//! Receivers of alerts: an HTTP server whose answers a test gives, and a real mail server.
+//! Receivers of alerts: an HTTP server whose responses the test chooses, and a real mail server.
 
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 use super::SETTLED;
 
-/// Variables with a Python, and with the folder of `aiosmtpd` for it.
+/// Environment variables with the path of Python, and with the folder that contains `aiosmtpd`.
 const PYTHON: &str = "AETERNA_TEST_PYTHON";
 const SMTP_PACKAGES: &str = "AETERNA_TEST_SMTP_PACKAGES";
 
@@ -76,7 +76,7 @@ impl Posted {
         serde_json::from_slice(&self.body).unwrap()
     }
 
-    /// Answers with a status, which further header lines may follow.
+    /// Responds with a status. Header lines may follow the status in the same string.
     pub fn answer(mut self, status: &str) -> Self {
         let head = format!("HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
         self.stream.write_all(head.as_bytes()).unwrap();

@@ -39,7 +39,6 @@ pub fn server(variable: &str) -> [String; 4] {
 
 /// A TCP proxy to a server that can close or stall connections.
 pub struct Way {
-    /// Address of the proxy.
     pub address: SocketAddr,
     state: Arc<Mutex<State>>,
 }
@@ -53,7 +52,6 @@ struct State {
 }
 
 impl Way {
-    /// Starts a proxy that forwards everything.
     pub fn to(server: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();

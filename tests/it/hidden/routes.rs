@@ -65,7 +65,7 @@ pub const OTHERS: &[(&str, &[&str])] = &[
     (
         "they change the connection that is compared, and answer without its repositories",
         &[
-            // A forge that decides who finds its repositories cannot be disconnected while there are any.
+            // A connection that supplies permissions cannot be removed while it has repositories.
             "DELETE /api/v1/connections/{id}",
             "POST /api/v1/connections/{id}/sync",
             "POST /hooks/{kind}/{connection}",

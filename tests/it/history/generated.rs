@@ -23,7 +23,8 @@ struct Generator {
     names: u64,
 }
 
-/// Returns a repository with the branches `main` and `side`. The times of two repositories alternate, a second apart.
+/// Returns a repository with the branches `main` and `side`. Commit times of two such repositories interleave, a second
+/// apart.
 pub fn repository(name: &str, seed: u64, commits: u64) -> Git {
     let mut generator =
         Generator { random: Random::new(seed), script: String::new(), commits: 0, names: 0 };

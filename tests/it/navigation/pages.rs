@@ -6,7 +6,7 @@ use super::{places, target};
 use crate::harness::{Git, Server};
 use crate::web::page;
 
-/// More than one search of the resolver returns.
+/// More files than a single search of the resolver returns.
 const DRIVERS: usize = 110;
 const MAIN: &str = "#include <kernel/driver.h>
 int probe(struct device *parent, struct board *board) {

@@ -29,7 +29,7 @@ const MAIN: &str = "def run(cat, dog, tool):
 const TOOLS: &str =
     "class Axe:\n    def sharpen(self): pass\nclass Saw:\n    def sharpen(self): pass\n";
 const UPLOADS: &str = "/api/v1/repos/owner%2Fshop/scip";
-/// The second call in its line, after a character of two UTF-16 units.
+/// Position of the second call in a line. A character before it takes two UTF-16 units.
 const DOG: &str = "app/main.py&line=2&column=33";
 
 fn shop() -> Git {

@@ -42,7 +42,7 @@ fn pages_and_commands_work_below_a_path() {
         for link in all {
             assert!(link.starts_with("/search/"), "{path} links to {link}");
         }
-        // Links of forms are not followed, because forms are submitted.
+        // Form actions are left out, because they have to be submitted.
         for link in links(&text, &["href", "src"]) {
             assert_eq!(server.get(&link.replace("&#38;", "&")).status / 100, 2, "{link}");
         }

@@ -6,7 +6,7 @@ use super::shop;
 use super::sign_in::{ADMINISTRATOR, Guarded};
 use crate::harness::{Git, Server, ServerOptions};
 
-/// Variables with the browser, and with the folder of the modules that drive it.
+/// Environment variables with the path of the browser, and with the folder of the modules that drive it.
 const BROWSER: &str = "AETERNA_TEST_BROWSER";
 const MODULES: &str = "AETERNA_TEST_BROWSER_MODULES";
 /// Variable with the URL of an OpenID Connect provider that accepts any user name.

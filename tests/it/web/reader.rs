@@ -193,7 +193,7 @@ fn a_long_file_is_small_on_the_way() {
     assert!(packed.body.len() < 150_000, "{} bytes", packed.body.len());
 }
 
-/// The server is below a path, which every request of the script has to keep.
+/// The server has a base path, which every request of the page's script has to include.
 #[test]
 fn a_file_is_read_in_a_browser() {
     let (_git, server) = served(&ServerOptions::set(&["http.public_url=https://example.com/code"]));

@@ -208,7 +208,7 @@ fn a_hidden_repository_is_not_suggested_counted_or_exported() {
     }
     assert!(answer(&ina, &suggestions("lang:", "")).1.contains("Ruby"));
     assert!(answer(&ina, &suggestions("garden", "")).1.contains("owner/garden"));
-    // The other values of a filter are counted by a search of their own.
+    // A separate search counts the other values of an active filter, and must apply permissions too.
     let facets = |cookie| answer(cookie, "/search?part=facets&q=needle+repo:owner/shop").1;
     assert!(facets(&ina).contains("garden") && !facets(&ann).contains("garden"));
 }

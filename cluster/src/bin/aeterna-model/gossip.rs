@@ -16,9 +16,9 @@ use uuid::Uuid;
 use crate::Model;
 use crate::sizes::splitmix64;
 
-/// The interval in production.
+/// The gossip interval in production.
 const INTERVAL: Duration = Duration::from_millis(500);
-/// The interval here, for each node.
+/// The model's gossip interval is this time multiplied by the number of nodes, and at least [`INTERVAL`].
 const SLOW_MOTION: Duration = Duration::from_millis(10);
 /// Maximum number of intervals until all nodes have heard of each other.
 const MAX_INTERVALS: u32 = 200;
@@ -26,9 +26,9 @@ const MAX_INTERVALS: u32 = 200;
 const MEASURED: u32 = 6;
 /// Number of nodes that are configured as seeds.
 const SEEDS: usize = 3;
-/// The gossiped load is that of the system, which changes every five seconds, or one interval in ten.
+/// A node's load changes once in this many intervals, because the system updates it every five seconds.
 const LOAD_CHANGES: u64 = 10;
-/// A node that indexes changes the size of a shard occasionally.
+/// A node changes the size of a shard once in this many intervals, as if it were indexing.
 const SIZE_CHANGES: u64 = 40;
 const LOOPBACK: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 

@@ -1,4 +1,4 @@
-//! The database, which waits for room when its disk is full.
+//! A redb database whose writes wait for free space when the disk is full.
 //!
 //! A write that finds no room is retried until there is some. To openraft this looks like a slow disk, and the rest of
 //! the node continues to work. After a failed write, redb refuses all access, so the file is closed and reopened. The
@@ -107,7 +107,7 @@ impl File {
         Ok(())
     }
 
-    /// Makes all writes fail that wait for room, now or later.
+    /// Makes current and future writes fail instead of waiting for free space.
     pub fn cancel_waits(&self) {
         self.is_closing.store(true, Ordering::Release);
     }

@@ -173,7 +173,7 @@ impl Store {
         self.file.is_full()
     }
 
-    /// Makes all writes fail that wait for room on the disk, because a node that stops cannot wait.
+    /// Makes writes fail instead of waiting for free space, because a stopping node cannot wait.
     pub fn cancel_waits(&self) {
         self.file.cancel_waits();
     }

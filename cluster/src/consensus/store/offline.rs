@@ -1,4 +1,4 @@
-//! Changes the file while the node does not run.
+//! Replaces or sets aside the Raft file of a stopped node.
 
 use std::fs;
 use std::io;
@@ -14,12 +14,12 @@ use crate::consensus::types::{SnapshotMeta, Vote};
 /// Temporary folder for the new file.
 const NEW_FOLDER: &str = "anew";
 
-/// Returns the name under which the file of the group before `incarnation` is kept.
+/// Returns the backup name for the Raft file that `incarnation` replaces.
 fn backup_name(incarnation: u32) -> String {
     format!("raft.before-{incarnation}.redb")
 }
 
-/// Renames the file of the group before an incarnation, and returns its new path.
+/// Renames the Raft file that `incarnation` replaces, and returns its new path.
 pub(crate) fn set_aside(folder: &Path, incarnation: u32) -> Result<PathBuf, ConsensusError> {
     let kept = folder.join(backup_name(incarnation));
     let renamed = fs::rename(folder.join(FILE), &kept).and_then(|()| sync_folder(folder));

@@ -45,13 +45,13 @@ struct AppliedState {
 pub(crate) struct StateMachine {
     store: Store,
     state: AppliedState,
-    /// The claimed values, which must match those in the log.
+    /// The cluster id and the number of shards that were claimed in cold storage. They must match those in the log.
     cluster: Uuid,
     shards: u32,
     published: PublishedMap,
 }
 
-/// Saves the state from when the builder was created.
+/// Builds a snapshot from a copy of the state, taken when the builder was created.
 #[derive(Debug)]
 pub(crate) struct Builder {
     store: Store,

@@ -177,7 +177,7 @@ fn nodes(situation: &Situation) -> Nodes {
             (name.clone(), Node { state, capacity: member.capacity, zone: member.zone.clone() })
         })
         .collect();
-    // If no other node can take shards, one that has just returned does.
+    // If no node is active, nodes that have just returned may take shards before their grace period ends.
     if nodes.values().all(|node| node.state != NodeState::Active) {
         for (name, node) in &mut nodes {
             let returned = situation.memory.has_just_returned(name, situation.now, situation.rules);

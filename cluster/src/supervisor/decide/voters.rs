@@ -37,7 +37,7 @@ struct VoterState<'a> {
     lost: BTreeSet<RaftId>,
     /// Learners that could vote.
     ready: Vec<RaftId>,
-    /// Whether the lost voters are removed without successors, because the log took too long to reach any.
+    /// Whether the lost voters are removed without successors, because no learner received the log in time.
     is_late: bool,
 }
 

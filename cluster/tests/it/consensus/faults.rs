@@ -52,7 +52,7 @@ async fn a_group_comes_back_from_a_loss_of_all_its_power() {
     }
     for number in 0..3 {
         group.open(number).await;
-        // This holds even before there is a leader.
+        // A restarted node has its earlier map even before there is a leader.
         assert!(group.node(number).map().version() >= map.version());
     }
     assert_eq!(group.same_map().await, map);

@@ -88,7 +88,8 @@ async fn recovery_applies_the_whole_log() {
     group.same_map().await;
     let leader = group.leader().await;
     let others: Vec<usize> = (0..3).filter(|number| *number != leader).collect();
-    // The command may have been acknowledged; the disk cannot tell.
+    // The leader logs a command that is not committed. Recovery must apply it, because the log does not show whether it
+    // was acknowledged.
     group.cut(&[leader], &others);
     let proposed = group.node(leader).propose(join(0, 2)).await;
     assert!(proposed.is_err(), "{proposed:?}");
@@ -138,7 +139,7 @@ async fn an_older_disk_recreates_the_group_after_a_second_loss() {
     assert_eq!(group.propose(join(0, 2)).await, [Ok(())]);
     group.stop(0).await;
 
-    // When it starts, it sets its old file aside and waits for a group that no longer exists.
+    // Node 1 sets its old file aside at its start, and waits for a group that no longer exists.
     group.open(1).await;
     group.stop(1).await;
     let left = contents(&group, 1).await.unwrap();
@@ -148,7 +149,7 @@ async fn an_older_disk_recreates_the_group_after_a_second_loss() {
     let map = group.node(1).map();
     assert_eq!((map.incarnation(), map.members().len()), (2, 0));
     assert!(map.shard(ShardId(0)).unwrap().epoch > Epoch(1_003));
-    // This node was down all the time.
+    // Node 2 was down during both recoveries.
     group.open(2).await;
     group.add_voter(2).await;
     assert_eq!(group.propose(join(2, 3)).await, [Ok(())]);

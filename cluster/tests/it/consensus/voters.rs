@@ -106,7 +106,7 @@ async fn a_voter_may_move_to_another_address() {
     group.node(leader).add_learner(id, moved.clone()).await.unwrap();
     let status = group.node(leader).status();
     assert_eq!((status.voters.len(), &status.voters[&id]), (3, &moved));
-    // No node listens at that address, which only costs a minority.
+    // No node listens at that address, but the other two voters are a majority.
     assert_eq!(group.propose(join(0, 100)).await, [Ok(())]);
     group.node(leader).add_learner(id, node(other)).await.unwrap();
     group.wait_for_map(other, |map| capacity(map, 0) == Some(100)).await;
@@ -123,7 +123,7 @@ async fn a_removed_member_stops_campaigning() {
     group.heal();
     let before = group.status(gone, |status| status.removed).await;
     assert_ne!(before.role, Role::Leader);
-    // Nothing should happen, and that cannot be awaited. An election may have begun just before.
+    // There is no event for the absence of elections, so the test sleeps. An election may have begun just before.
     tokio::time::sleep(group.config(gone).election.1 * 6).await;
     let after = group.node(gone).status();
     assert!(after.term <= before.term + 1, "{before:?} {after:?}");

@@ -53,14 +53,14 @@ pub struct Fake {
     pub commands: Mutex<Vec<Command>>,
     /// How often node 0 has announced its return, which it does after each start.
     pub returns: AtomicUsize,
-    /// How long this announcement takes.
+    /// How long the announcement of a return takes.
     pub return_takes: Mutex<Duration>,
     pub changes: Mutex<Vec<String>>,
     /// Whether a quorum confirms that this node leads.
     pub has_quorum: watch::Sender<bool>,
-    /// How often this node asked for that confirmation.
+    /// How often this node asked a quorum to confirm its leadership.
     pub confirmations: watch::Sender<u64>,
-    /// The node that applies proposals from calls.
+    /// The only node that accepts proposals from other nodes.
     pub leader: Mutex<Option<NodeName>>,
     pub asked: Mutex<Vec<NodeName>>,
     /// The shard maps of other nodes.

@@ -77,7 +77,7 @@ impl Host {
         }
     }
 
-    /// Makes the host serve a shard until its release, and make copies.
+    /// Makes the host keep replicas, and serve a handed-over shard until it is released.
     pub fn that_serves_on(mut self) -> Self {
         self.serves_on = true;
         self

@@ -184,7 +184,7 @@ async fn proposals_find_the_leader() {
     // The leader is remembered.
     assert_eq!(proposals.propose(&leave, DEADLINE).await, Ok(vec![Ok(())]));
     assert_eq!(*fake.asked.lock().unwrap(), [name(3)]);
-    // A new leader is searched for.
+    // After a change of leader, the new one is found.
     *fake.leader.lock().unwrap() = Some(name(1));
     assert_eq!(proposals.propose(&leave, DEADLINE).await, Ok(vec![Ok(())]));
     assert_eq!(proposals.leader().unwrap().name, name(1));

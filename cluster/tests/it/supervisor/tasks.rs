@@ -346,7 +346,7 @@ async fn a_node_rejoins_when_it_learns_of_its_earlier_departure() {
     fake.see(1, |peer| peer.map_version = 99);
     let node = start(fake, |host| host);
     sleep(Duration::from_secs(5)).await;
-    // This dates from before the restart.
+    // The departure dates from before the restart.
     node.fake.apply(Command::Leave { node: name(0) });
     let is_leaving = |node: &Node| node.fake.map.borrow().members()[&name(0)].leaving;
     node.until("it is back", |node| !is_leaving(node)).await;
@@ -359,7 +359,7 @@ async fn a_leave_that_is_agreed_on_after_the_restart_comes_before_the_return() {
     // The node announces its return even if its map does not show its departure, which may still be uncommitted.
     let returns = |node: &Node| node.fake.returns.load(Ordering::Relaxed);
     node.until("it has said that it is back", |node| returns(node) > 0).await;
-    // It does so only once.
+    // The node announces its return only once.
     sleep(Duration::from_secs(60)).await;
     assert_eq!(returns(&node), 1);
 }

@@ -1,4 +1,4 @@
-//! Tests of the store of the Raft group.
+//! Tests of the Raft group's store.
 
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 

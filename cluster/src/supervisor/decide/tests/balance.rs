@@ -3,7 +3,7 @@
 use super::*;
 
 impl TestCluster {
-    /// Returns a settled world with automatic balancing.
+    /// Returns a settled cluster with automatic balancing.
     fn balancing(nodes: u64, shards: u32, copies: usize) -> Self {
         let mut world = Self::new(nodes, shards);
         (world.rules.rebalance, world.rules.copies) = (true, copies);
@@ -105,7 +105,7 @@ fn a_node_that_restarts_again_and_again_gets_nothing() {
         world.pass_by(secs(100));
         assert_eq!(world.owned(2), []);
     }
-    // It gets its share once it has run for long enough.
+    // The node gets its share once it has run for long enough.
     world.pass_by(secs(480));
     assert_eq!(world.shares(3), [4; 3]);
 }

@@ -281,7 +281,7 @@ fn a_departed_node_loses_its_shards_at_once() {
     world.peers.get_mut(&name(2)).unwrap().liveness = Liveness::Left;
     world.run(2 * TICK);
     assert!(world.owned(2).is_empty());
-    // It returns like a restarted node, not like one that flaps.
+    // The node is treated as restarted, not as flapping.
     world.hear(2);
     world.run(TICK);
     world.silence(1);
@@ -337,7 +337,7 @@ fn a_flapping_node_causes_only_one_copy() {
         assert_eq!(world.run(secs(8)), []);
     }
     assert_eq!(assigned, 1);
-    // Soon after its return it gets nothing from another node that dies; later it does.
+    // Soon after its return, the node gets no shards of another node that dies; later it does.
     world.silence(2);
     world.run(secs(12));
     assert!(world.owned(1).is_empty());

@@ -138,7 +138,7 @@ fn voters_shrink_with_the_cluster() {
     let actions = world.run(secs(60));
     assert_eq!(world.voters().len(), 3);
     assert!(actions.contains(&votes(&[], &gone)), "{actions:?}");
-    // This node's own vote goes last.
+    // The leader's own vote is removed last.
     for number in 1..7 {
         world.map.apply(Command::Leave { node: name(number) });
         world.peers.remove(&name(number));
