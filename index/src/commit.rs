@@ -70,7 +70,7 @@ pub struct NewCommit {
     pub files: Vec<FileDiff>,
 }
 
-/// What a commit did to a file.
+/// How a commit changed a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FileStatus {
     /// The file exists at the same path before and after the commit.

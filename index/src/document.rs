@@ -87,7 +87,7 @@ pub struct ForgeTexts {
     /// Topics, in lower case.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<String>,
-    /// Description.
+    /// The one-line description that the forge shows with the repository.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub description: String,
 }

@@ -19,7 +19,7 @@ pub enum IndexError {
     /// The bytes of a file do not match its checksum or format.
     #[error("{path} is damaged ({detail}); it is set aside and its repositories are indexed again")]
     Damaged {
-        /// The file.
+        /// Path of the damaged file.
         path: PathBuf,
         /// Mismatch that was found.
         detail: String,
@@ -27,7 +27,7 @@ pub enum IndexError {
     /// The file was written by a newer version.
     #[error("{path} has format {found}, this version reads up to {known}; run the newer version")]
     Format {
-        /// The file.
+        /// Path of the file with the unknown format.
         path: PathBuf,
         /// Format number in the file.
         found: u32,
@@ -93,7 +93,7 @@ pub enum IndexError {
          another data folder, or move this one away"
     )]
     OtherCount {
-        /// The folder.
+        /// Path of the index folder.
         path: PathBuf,
         /// Number of shards in the folder.
         found: u32,
@@ -103,7 +103,7 @@ pub enum IndexError {
     /// Another process uses the folder.
     #[error("{path} is in use by another process; stop it or choose another data folder")]
     Locked {
-        /// The folder.
+        /// Path of the locked index folder.
         path: PathBuf,
     },
 }

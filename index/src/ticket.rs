@@ -127,8 +127,8 @@ impl Attribute {
         text
     }
 
-    /// Returns a regular expression for paths with a number in this range. Its group is named after the range, from
-    /// which [`Test::of_regex`] reads it.
+    /// Returns a regular expression for paths with a number in this range. The bounds are also encoded in the name of
+    /// its group, where [`Test::of_regex`] reads them.
     pub(crate) fn between(self, from: i64, to: i64) -> String {
         let digits = |number: i64| format!("{number:010}").into_bytes();
         let numbers = between(&digits(from), &digits(to));
@@ -136,10 +136,10 @@ impl Attribute {
     }
 }
 
-/// Condition that a path pattern sets for tickets.
+/// A condition on a ticket's attributes, recovered from a path pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Test {
-    /// An attribute as paths contain it, with case folded.
+    /// The path contains this case-folded attribute.
     Has(String),
     /// A time in an inclusive range.
     Between(Attribute, i64, i64),

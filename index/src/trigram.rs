@@ -23,7 +23,7 @@ pub const BYTE_BITS: u32 = 7;
 pub const GRAM_COUNT: u32 = 1 << (3 * BYTE_BITS);
 
 /// The 7-bit slots that folded ASCII text does not use: upper-case letters, and control characters that do not occur in
-/// text. Bytes from 0x80 on share these.
+/// text. Bytes from 0x80 on are mapped to these slots.
 const FREE_SLOTS: [u8; 56] = free_slots();
 
 /// First bytes of UTF-8 sequences, in groups that share a slot. Scripts that are frequent in source code have a

@@ -24,8 +24,8 @@ pub(crate) enum Form {
     Binary,
 }
 
-/// Classifies a file. If it is in another encoding than UTF-8, its decoded text replaces `content`. `declared` is the
-/// encoding that the repository specifies.
+/// Classifies a file. If its encoding is not UTF-8, the decoded text replaces `content`. `declared` is the encoding
+/// that the repository specifies.
 pub(crate) fn read(content: &mut Vec<u8>, declared: Option<Encoding>) -> Form {
     if declared == Some(Encoding::NOTEBOOK)
         && let Some(text) = Encoding::NOTEBOOK.decode(content)
@@ -93,7 +93,7 @@ pub(super) fn utf16(
     if rest.is_empty() { text.collect() } else { None }
 }
 
-/// Decodes bytes with a NUL as UTF-16 if there is no doubt about it.
+/// Decodes bytes that contain a NUL as UTF-16, if they clearly are UTF-16.
 fn utf16_without_bom(content: &[u8], declared: Option<Encoding>) -> Option<(String, Encoding)> {
     let declared = declared.filter(|declared| matches!(declared.0, Kind::Utf16 { .. }));
     if let Some(declared) = declared
@@ -260,7 +260,7 @@ mod tests {
         ("windows-1251", "{ Процедура вычисляет сумму }\nprocedure Summa;\n"),
         ("windows-1251", "// Ошибка\n"),
         ("koi8-r", "/* Проверка состояния соединения с сервером */\nint n;\n"),
-        // DOS.
+        // IBM866 is the Cyrillic code page of DOS.
         ("ibm866", "{ Процедура вычисляет сумму }\nprocedure Summa;\n"),
         ("ibm866", "REM Копирование файлов на сервер\r\ncopy a b\r\n"),
         ("ibm866", "; Ошибка чтения диска\r\nmov ax, 1\r\n"),
@@ -344,7 +344,7 @@ mod tests {
         for file in files {
             assert_eq!(found(&file), (Form::Binary, file));
         }
-        // Without a NUL, they are searched as bytes.
+        // Random bytes without a NUL are not binary, and are searched as bytes.
         for seed in 0..100 {
             let file: Vec<u8> = noise(seed).into_iter().filter(|byte| *byte != 0).collect();
             assert_eq!(found(&file), (Form::Bytes, file));

@@ -1,4 +1,4 @@
-//! Detects and decodes text in other encodings than UTF-8.
+//! Detects and decodes text in encodings other than UTF-8.
 //!
 //! The index stores and searches UTF-8. Indexing decodes a file in another encoding only if encoding the text again
 //! gives the same bytes. Positions in the file and its exact bytes can therefore be computed from the text.
@@ -92,8 +92,8 @@ fn by_label(label: &[u8]) -> Option<&'static whatwg::Encoding> {
     whatwg::Encoding::for_label(label).or_else(alias)
 }
 
-/// Decodes a part of a text, such as the author of a commit. Without a known `label`, it is UTF-8 if valid, and else in
-/// the most likely encoding of the whole text. Invalid bytes are replaced by U+FFFD.
+/// Decodes a part of a text, such as the author of a commit. Without a known `label`, the part is read as UTF-8 if it
+/// is valid, and otherwise in the most likely encoding of `whole`. Invalid bytes are replaced by U+FFFD.
 #[must_use]
 pub fn decode_in(part: &[u8], label: Option<&[u8]>, whole: &[u8]) -> String {
     let encoding = label.and_then(by_label).unwrap_or_else(|| match std::str::from_utf8(part) {

@@ -16,7 +16,7 @@ const MAX_WRITTEN_OUT: u32 = 2;
 /// letters, whose expansion would gain nothing.
 const MAX_FORMS: usize = 25;
 
-/// Number of slots on each side of a border that a gram across it can contain.
+/// Number of folded bytes on each side of the boundary between two parts that a trigram across it can contain.
 const BORDER: usize = 2;
 
 /// Properties of all matches of a part of a pattern, in folded text.
@@ -26,7 +26,7 @@ pub(super) struct Info {
     exact: Option<StringSet>,
     /// Every match begins with one of these strings.
     prefix: StringSet,
-    /// Strings of which every match ends with one.
+    /// Every match ends with one of these strings.
     suffix: StringSet,
     /// Condition on the grams of a text that contains a match, besides the grams of `exact`.
     grams: GramExpr,

@@ -30,7 +30,7 @@ pub(super) fn rows(syntax: &Hir) -> Vec<u32> {
 
 #[derive(Default)]
 struct Texts {
-    /// Text that ends the parts read so far.
+    /// The literal text at the end of the parts read so far.
     last: Vec<Slot>,
     rows: BTreeSet<u32>,
 }
@@ -64,7 +64,7 @@ impl Texts {
         }
     }
 
-    /// Adds the rows of the text, which the next part does not continue.
+    /// Ends the current literal text, and adds its rows of the sieve.
     fn end(&mut self) {
         if let [
             Slot { written: Some(a), .. },

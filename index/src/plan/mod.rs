@@ -16,7 +16,7 @@ use crate::query::QueryError;
 use crate::query::regex::{needle, syntax};
 use crate::query::tree::Pattern;
 
-/// The search plan of a pattern.
+/// The properties of a pattern by which a search selects units and reads them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
     /// Condition on the grams of a text that contains a match. It does not apply to a text with only a part of the

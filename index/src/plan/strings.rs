@@ -11,7 +11,7 @@ pub(super) const MAX_UNION: usize = 256;
 /// Maximum total length of the strings in a set, in bytes.
 const MAX_BYTES: usize = 16 << 10;
 
-/// A non-empty set of strings in slots (see [`crate::trigram::fold_byte`]).
+/// A non-empty set of strings of folded bytes (see [`crate::trigram::fold_byte`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct StringSet {
     strings: BTreeSet<Vec<u8>>,
@@ -55,7 +55,7 @@ impl StringSet {
             .saturating_mul(other.len())
             .saturating_add(other.bytes().saturating_mul(self.len()));
         let pairs = self.len().saturating_mul(other.len());
-        // A product no larger than one of the sets is accepted, however large that is.
+        // A product that is no larger than one of its factors is accepted even beyond `MAX_PRODUCT`.
         if pairs > MAX_PRODUCT.max(self.len()).max(other.len()) || bytes > MAX_BYTES {
             return None;
         }

@@ -82,7 +82,7 @@ pub(super) struct KindQualifiers {
     pub(super) of_files: Vec<Range<usize>>,
     /// Qualifiers that apply only to issues, pull requests and wiki pages.
     pub(super) of_tickets: Vec<Range<usize>>,
-    /// The subset of these that does not apply to wiki pages.
+    /// The qualifiers in `of_tickets` that do not apply to wiki pages.
     pub(super) of_issues: Vec<Range<usize>>,
     pub(super) of_repositories: Vec<Range<usize>>,
 }
@@ -157,7 +157,7 @@ impl Interpreter<'_> {
             Err(error.with_rewrite(rewrite))
         };
         let of_issues = of_issues.first().filter(|_| self.about == WIKI);
-        // Accounts have only text.
+        // Accounts have only text, so no filter on repositories or tickets applies to them.
         let of_others = of_repositories.first().or(of_tickets.first());
         let of_others = of_others.filter(|_| self.about.is_of_accounts());
         match (self.about, of_files.first().or(of_issues).or(of_others), of_tickets.first()) {

@@ -10,11 +10,11 @@ use super::interpret::Interpreter;
 use super::lex::{Name, Token};
 use super::qualifiers::Qualifier;
 
-/// Role of a term or group in the query.
+/// The effect that a term or group has on the query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
     Filter,
-    /// Restricts the documents or is searched for, depending on the other terms.
+    /// A path term, which is either a filter or the text to search for, depending on the other terms.
     Path,
     Text,
     /// Applies to the whole query, regardless of its position.

@@ -1,4 +1,4 @@
-//! Recognizes command-line options in a query: the one in `rm -rf` is searched for, while `foo -bar` excludes `bar`.
+//! Recognizes command-line options in a query: `rm -rf` searches for `-rf`, while `foo -bar` excludes `bar`.
 
 use super::error::AlertCode;
 use super::interpret::{Interpreter, quote};

@@ -8,7 +8,7 @@ use super::options::ParseOptions;
 use super::parse::{find_pattern_type, read};
 use super::qualifiers::Qualifier;
 
-/// Subject of a [`Condition`].
+/// The attribute that a [`Condition`] restricts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConditionOn {
     /// Name of the repository.
@@ -17,16 +17,16 @@ pub enum ConditionOn {
     Organisation,
     /// Branch or tag.
     Revision,
-    /// Language.
+    /// Language of the file.
     Language,
-    /// Path.
+    /// Path of the file.
     Path,
 }
 
 /// A qualifier outside of alternatives and negations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Condition {
-    /// Subject of the condition.
+    /// The attribute that the qualifier restricts.
     pub on: ConditionOn,
     /// Value without quotes or slashes.
     pub value: String,
@@ -43,7 +43,7 @@ pub fn conditions(input: &str, options: &ParseOptions<'_>) -> Vec<Condition> {
         return Vec::new();
     }
     let mut found = Vec::new();
-    // For each open group, the number of conditions before it, and whether every result must satisfy those in it.
+    // For each open group: the number of conditions before it, and whether every result must satisfy the group.
     let mut groups = vec![(0, true)];
     let mut is_negated = false;
     for token in tokens {

@@ -36,7 +36,7 @@ impl DateRange {
     }
 }
 
-/// The value of a date: the seconds of a year, month, day or second, or the time of an age.
+/// A parsed date: the span of a year, month, day or second, or the instant that an age such as `30d` refers to.
 #[derive(Clone, Copy)]
 enum Moment {
     Span { start: i64, end: i64 },
@@ -220,14 +220,14 @@ fn day_number(year: i64, month: i64, day: i64) -> Option<i64> {
     Some(era * 146_097 + day_of_era - 719_468)
 }
 
-/// Returns the month of a second since 1970, such as `2026-11`, which `updated:` accepts.
+/// Formats a Unix time as a month, such as `2026-11`, which `updated:` accepts.
 pub(crate) fn month(seconds: i64) -> String {
     let mut text = day(seconds);
     text.truncate(text.len() - "-31".len());
     text
 }
 
-/// Returns the day of a second since 1970, such as `2026-11-21`.
+/// Formats a Unix time as a day, such as `2026-11-21`.
 pub(crate) fn day(seconds: i64) -> String {
     // Source of both conversions: howardhinnant.github.io/date_algorithms.html
     let shifted = seconds.div_euclid(DAY).saturating_add(719_468);

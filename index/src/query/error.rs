@@ -7,7 +7,7 @@ use std::ops::Range;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct QueryError {
-    /// Kind of the error.
+    /// Stable identifier of the error, for programs.
     pub code: ErrorCode,
     /// Explanation of the fault and its remedy, for people.
     pub message: String,
@@ -84,13 +84,13 @@ impl QueryError {
 /// A hint about a term that is ambiguous or prevents results.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alert {
-    /// Kind of the alert.
+    /// Stable identifier of the alert, for programs.
     pub code: AlertCode,
     /// Explanation of how the query was read, and how to write the alternative, for people.
     pub message: String,
     /// Byte range in the query.
     pub position: Range<usize>,
-    /// The whole query, written for the alternative.
+    /// The whole query, rewritten for the other interpretation.
     pub rewrite: Option<String>,
 }
 
@@ -123,7 +123,7 @@ pub enum AlertCode {
     ExcludedOption,
     /// A glob was read as a regular expression.
     LooksLikeGlob,
-    /// A path has a form in which no path is stored.
+    /// A path is written in a form that the index never stores, such as a Windows path.
     ForeignPath,
     /// A qualifier requires an attribute that no forge has reported.
     UnknownAttribute,

@@ -15,7 +15,7 @@ use super::rewrite::without;
 use super::tree::{Case, Filter, Inclusion, Node, Visibility};
 use crate::ticket::Attribute;
 
-/// States of issues and pull requests that `is:` accepts, too.
+/// States of issues and pull requests, which are also valid values of `is:`.
 const STATES: [&str; 4] = ["open", "closed", "merged", "draft"];
 const IS: &str = "`archived`, `fork`, `vendored`, `generated`, `public` or `private`; for issues and pull \
      requests `open`, `closed`, `merged` or `draft`";
@@ -61,14 +61,15 @@ impl Interpreter<'_> {
                 let range = self.dates(term, dates::parse_range)?;
                 return self.attribute_in(Attribute::Created, range, term);
             }
-            // Other qualifiers are no filters and are read elsewhere.
+            // The other qualifiers are not filters, and are interpreted elsewhere.
             _ => return Ok(Node::All),
         };
         self.may_be_unknown(&filter, term);
         Ok(self.written(filter, &term.position))
     }
 
-    /// Adds the alert for an attribute that only a forge reports, for when no repository has it.
+    /// Prepares an alert for a filter on an attribute that only forges report. It is shown if no repository has the
+    /// attribute.
     fn may_be_unknown(&mut self, filter: &Filter, term: &Term) {
         let what = match filter {
             Filter::Archived(Inclusion::Only) => "which repositories are archived",
@@ -128,7 +129,7 @@ impl Interpreter<'_> {
             false => NameMatch::Substring(name.to_owned()),
         };
         self.warn_of_host(name, term);
-        // Quotes only keep spaces together.
+        // Quotes only allow spaces in the value; they do not make it literal.
         let regex = value.form == Form::Slashes || name.contains(['^', '$', '\\', '|']);
         if regex {
             let position = value.position.start..value.position.start + name.len();

@@ -15,7 +15,7 @@ use super::rewrite::MOST_STEPS;
 /// Opening and closing quotes of other tools.
 const QUOTES: [(&str, &str); 4] = [("'", "'"), ("`", "`"), ("“„‟”", "”“‟"), ("‘‚’", "’‘")];
 
-/// Other readings of a query that has no results as typed.
+/// Alternative interpretations of a query that has no results as typed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Meant {
     /// Parts that were searched for as text and have a meaning in other tools.
@@ -90,7 +90,7 @@ fn is_sure(code: AlertCode, has_or: bool) -> bool {
         | AlertCode::ForeignPath
         | AlertCode::RepositoryHost
         | AlertCode::Unsatisfiable => true,
-        // The `OR` must come from a correction.
+        // Applies only if an earlier correction introduced the `OR`, not if the user typed it.
         AlertCode::UngroupedOr => !has_or,
         AlertCode::LiteralQuery
         | AlertCode::LooksLikeQualifier

@@ -53,7 +53,8 @@ pub fn history_kind(input: &str, options: &ParseOptions<'_>) -> Option<HistoryKi
     HistoryKind::of(&tokens)
 }
 
-/// Decides by the text alone, for the lexer: in other queries, words such as `added:` are no qualifiers.
+/// Returns whether the text may be a query of the history. The lexer needs this before parsing, because words such as
+/// `added:` are qualifiers only in such queries.
 pub(super) fn may_be_of_history(input: &str) -> bool {
     let lower = input.to_ascii_lowercase();
     lower.contains("type:diff") || lower.contains("type:commit")
@@ -125,7 +126,7 @@ impl Interpreter<'_> {
             (Some(HistoryKind::Commit), Field::Message) if !is_commit_id(&term.value.text) => {
                 self.pattern(term, is_regex, Scope::Content, case)
             }
-            // People are found in any case, as in searches of code.
+            // Names of people match in any case, as in searches of code.
             (_, Field::Author | Field::Committer) => {
                 self.pattern(term, is_regex, field.scope(), Case::Insensitive)
             }

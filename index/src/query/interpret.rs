@@ -15,7 +15,7 @@ use super::qualifiers::{self, Qualifier};
 use super::regex::syntax;
 use super::tree::{Case, Filter, Matcher, Node, Pattern, QueryOptions, Scope};
 
-/// Context of the interpretation, and everything it finds besides the tree.
+/// The context for interpreting a query, and the options, filters and alerts that are collected on the way.
 pub(super) struct Interpreter<'a> {
     pub input: &'a str,
     pub options: &'a ParseOptions<'a>,
@@ -35,7 +35,7 @@ pub(super) struct Interpreter<'a> {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Nesting {
     pub grouped: bool,
-    /// Whether it directly follows a NOT.
+    /// Whether the term or group directly follows a NOT.
     pub negated: bool,
 }
 
@@ -259,7 +259,7 @@ pub(super) fn checked(pattern: Pattern) -> Result<Node, QueryError> {
     Ok(Node::Pattern(pattern))
 }
 
-/// Suffixes for code without a name in stack traces of Java and Rust. The enclosing definition has a name.
+/// Suffixes that stack traces of Java and Rust give to anonymous code. The enclosing definition is searched instead.
 const NAMELESS: [&str; 3] = [".<init>", ".<clinit>", "::{{closure}}"];
 
 /// Splits names such as `Type::method`, `Type.method`, `Type#method`, `Type->method` and `Namespace\Type` at the last

@@ -1,4 +1,4 @@
-//! Extends the syntax of `regex-syntax` by what users of other tools expect.
+//! Extends the syntax of `regex-syntax` with the behaviour that users of other tools expect.
 
 use regex_syntax::Error;
 use regex_syntax::ast::ErrorKind;

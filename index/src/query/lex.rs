@@ -8,7 +8,7 @@ use super::hints::looks_like_regex;
 use super::history::{Field, may_be_of_history};
 use super::qualifiers::{self, Qualifier};
 
-/// Meaning of bare words.
+/// How unquoted words are interpreted, as set by `patterntype:`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PatternType {
     Literal,

@@ -19,7 +19,7 @@ pub enum NameMatch {
     Regex(String),
 }
 
-/// A compiled [`NameMatch`], for many names.
+/// A [`NameMatch`] that is compiled once to test many names.
 #[derive(Clone, Debug)]
 pub struct NameMatcher(Regex);
 

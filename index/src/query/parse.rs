@@ -25,7 +25,7 @@ pub struct Query {
     pub options: QueryOptions,
     /// Hints about parts that may have been meant differently.
     pub alerts: Vec<Alert>,
-    /// Filters on attributes that only a forge reports, each with the alert for when no repository has the attribute.
+    /// Filters on attributes that only forges report, each with the alert to show if no repository has the attribute.
     pub unknown_attributes: Vec<(Filter, Alert)>,
 }
 
@@ -49,7 +49,7 @@ pub fn parse(input: &str, options: &ParseOptions<'_>) -> Result<Query, QueryErro
 
 /// Returns the kind of documents that a query searches. It is code by default, and for an invalid query.
 pub fn about(input: &str, options: &ParseOptions<'_>) -> About {
-    // This saves parsing nearly every query twice.
+    // A cheap check of the text, which saves parsing nearly every query twice.
     let lower = input.to_ascii_lowercase();
     if !lower.contains("type:") && !lower.contains("is:") {
         return About::Code;

@@ -48,7 +48,7 @@ pub(crate) fn is_dated(name: &str) -> bool {
     name.starts_with(AT_TIME) || end_of_day(name).is_some()
 }
 
-/// Reads a day, or a second of it. Years and months are too common as names of tags.
+/// Returns the first second after a date that names at least a day. Bare years and months are too common as tag names.
 fn end_of_day(text: &str) -> Option<i64> {
     end_of(text, 0).filter(|_| text.len() >= DAY_LENGTH && !text.contains(' '))
 }

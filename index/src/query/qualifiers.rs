@@ -116,9 +116,9 @@ pub(super) fn find(name: &str) -> Option<Qualifier> {
         .map(|(_, qualifier)| *qualifier)
 }
 
-/// Returns the names for which the given one may be a misspelling, the nearest first. Names of four or five letters may
-/// differ by one edit after the first letter, longer ones by two. Shorter names would be similar to many that are
-/// common in code, such as `std:`, `arg:` and `ref:`.
+/// Returns the qualifiers of which `name` may be a misspelling, the nearest first. Names of four or five letters may
+/// differ by one edit after the first letter, longer ones by two. Shorter names are not corrected, because they
+/// resemble words that are common in code, such as `std:`, `arg:` and `ref:`.
 pub(super) fn misspelled(name: &str) -> Vec<&'static str> {
     let name = name.to_ascii_lowercase();
     let most = match name.len() {

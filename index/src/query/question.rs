@@ -1,5 +1,5 @@
-//! Separates the words of a question from its qualifiers. Everything that is no qualifier is text, so that a question
-//! has no syntax errors.
+//! Separates the words of a question from its qualifiers. Everything except qualifiers is text, so a question never has
+//! a syntax error.
 
 use std::ops::Range;
 
@@ -17,12 +17,12 @@ const QUALIFIER_BYTES: usize = 21;
 /// Maximum depth of parentheses in a group of qualifiers.
 const MAX_DEPTH: usize = 8;
 
-/// A question, divided.
+/// A question, split into qualifiers and words.
 #[derive(Default)]
 pub(super) struct Parts<'a> {
     /// The qualifiers, with their operators and groups.
     pub tokens: Vec<Token>,
-    /// The other words, as they stand between spaces.
+    /// The remaining words, split at spaces.
     pub words: Vec<&'a str>,
 }
 
@@ -32,8 +32,8 @@ pub(crate) fn question_text(input: &str) -> Option<String> {
     is_question.then(|| split(input).words.join(" "))
 }
 
-/// Divides a question. `-` and `NOT` before a qualifier, `OR` between two, and parentheses around nothing but
-/// qualifiers are operators.
+/// Splits a question into qualifiers and words. The only operators are `-` and `NOT` before a qualifier, `OR` between
+/// two qualifiers, and parentheses that contain only qualifiers.
 pub(super) fn split(input: &str) -> Parts<'_> {
     let mut parts = Parts::default();
     // Index of the first token of the previous filter, if only operators have followed it.
@@ -83,7 +83,7 @@ fn qualifiers_at(input: &str, start: usize) -> Option<(Vec<Token>, usize)> {
     let is_negated = input[start..].starts_with('-');
     let mut term = qualified_term(input, start + usize::from(is_negated))?;
     let end = input.len() - input[term.position.end..].trim_start_matches(')').len();
-    // The question mark of "… in lang:go?" is no part of the value.
+    // The question mark in "… in lang:go?" is not part of the value.
     if matches!(
         term.name,
         Name::Known(Qualifier::Language | Qualifier::Repository | Qualifier::Set)
@@ -128,7 +128,7 @@ pub(super) fn is_option(token: &Token) -> bool {
     matches!(qualifier, Type | Select | Count | Timeout | Case | PatternType)
 }
 
-/// Returns the position of a qualifier that asks for other results than files of code.
+/// Returns the position of a qualifier that asks for results other than files of code.
 fn other_results(tokens: &[Token]) -> Option<Range<usize>> {
     tokens.iter().find_map(|token| {
         let Token::Term(Term { name: Name::Known(qualifier), value, position }) = token else {
@@ -143,7 +143,7 @@ fn other_results(tokens: &[Token]) -> Option<Range<usize>> {
     })
 }
 
-/// Returns an error if the qualifiers of a question ask for other results than files of code.
+/// Returns an error if the qualifiers of a question ask for results other than files of code.
 pub(super) fn check(input: &str, tokens: &[Token]) -> Result<(), QueryError> {
     let Some(position) = other_results(tokens) else { return Ok(()) };
     let message = format!(
@@ -182,7 +182,7 @@ pub(crate) fn plain_words<'a>(input: &'a str, options: &ParseOptions<'_>) -> Vec
     stripped.filter(is_plain).collect()
 }
 
-/// Returns whether a query is valid for an exact search, and has more than words and filters there.
+/// Returns whether the query is valid as an exact search and uses syntax beyond plain words and filters.
 fn has_exact_syntax(input: &str, words: &[&str], options: &ParseOptions<'_>) -> bool {
     let Ok(all) = tokens(input, PatternType::Literal) else { return false };
     if group(&all, options).is_err() {

@@ -148,7 +148,7 @@ fn explain(error: &Error, source: &str, position: &Range<usize>) -> QueryError {
         other => (other.to_string(), None),
     };
     let inner = span.filter(|_| source.len() == position.len()).map(|span| {
-        // Something missing has an empty span, so this includes the character after it.
+        // An error about a missing token has an empty span, which is extended to the next character.
         let start = position.start + span.start.offset;
         let end = position.start + span.end.offset;
         let next = source[span.start.offset..].chars().next();

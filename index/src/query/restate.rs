@@ -1,4 +1,4 @@
-//! Rewrites queries for tools that have command-line options where this language has syntax.
+//! Expresses command-line options of other tools, such as `grep -w`, in the query syntax.
 
 use super::habits::with_slashes;
 use super::interpret::quote;

@@ -1,4 +1,5 @@
-//! Follows suggested rewrites until they raise no further alerts of their kind, so that users can paste them.
+//! Completes the suggested rewrites of alerts and errors. A rewrite is parsed and corrected again until it raises no
+//! further alert of its kind, so that users can paste it.
 
 use std::ops::Range;
 

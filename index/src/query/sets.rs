@@ -27,7 +27,7 @@ pub(super) fn node(term: &Term) -> Result<Node, QueryError> {
     }
     Ok(match name.eq_ignore_ascii_case(GLOBAL_SET) {
         true => Node::All,
-        // The name of a repository has no colon.
+        // This filter matches nothing, because repository names contain no colon.
         false => Node::Filter(Filter::Repository(NameMatch::Substring(format!("set:{name}")))),
     })
 }
@@ -64,7 +64,7 @@ pub fn names_repositories(input: &str, options: &ParseOptions<'_>) -> bool {
     })
 }
 
-/// Returns a query with the same meaning in which groups are allowed. Phrases and plain texts are put in quotes.
+/// Returns an equivalent query that can be combined with parentheses. Phrases and plain texts are put in quotes.
 #[must_use]
 pub fn with_groups(input: &str, options: &ParseOptions<'_>) -> String {
     let Some(tokens) = tokens_of(input, options) else {

@@ -17,7 +17,7 @@ pub fn simplify(node: Node) -> Node {
 
 /// Differences between AND and OR.
 struct Rules {
-    /// Child without effect, and the value without children.
+    /// The child that has no effect, which is also the value of a node without children.
     neutral: Node,
     /// Child that decides the result.
     absorbing: Node,

@@ -1,4 +1,5 @@
-//! Offers both readings of several words, since users who type `return nil, ErrGone` look for that line.
+//! Offers two interpretations of consecutive words, as a phrase and as separate terms. Users who type `return nil,
+//! ErrGone` usually look for that line.
 
 use super::interpret::quote;
 use super::lex::{Form, Name, PatternType, Token};
@@ -6,16 +7,16 @@ use super::options::ParseOptions;
 use super::parse::{find_pattern_type, read, understand};
 use super::qualifiers::Qualifier;
 
-/// Both readings of several words in a row.
+/// A query of consecutive words, rewritten in two unambiguous ways.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Together {
     /// The query with the words as one text.
     pub phrase: String,
-    /// The query with `AND` between the words, which has no other reading.
+    /// The query with an explicit `AND` between the words.
     pub apart: String,
 }
 
-/// Returns both readings if the query consists of several words in a row and qualifiers.
+/// Returns both rewrites if the query consists only of consecutive words and qualifiers.
 #[must_use]
 pub fn together(input: &str, options: &ParseOptions<'_>) -> Option<Together> {
     if find_pattern_type(input) != Ok(PatternType::Literal) {

@@ -92,31 +92,31 @@ pub enum Scope {
 /// An attribute that a document must have.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Filter {
-    /// The name of its repository, ignoring case.
+    /// The repository's name matches, ignoring case.
     Repository(NameMatch),
-    /// The first segment of its repository's name, ignoring ASCII case.
+    /// The first segment of the repository's name, ignoring ASCII case.
     Organisation(String),
-    /// A branch or tag that contains it. `HEAD` is the repository's default branch.
+    /// A branch or tag that contains the document. `HEAD` is the repository's default branch.
     Revision(NameMatch),
-    /// Its language, by linguist's name.
+    /// The document's language, by linguist's name.
     Language(&'static str),
     /// Whether archived repositories are searched.
     Archived(Inclusion),
     /// Whether forks are searched.
     Fork(Inclusion),
-    /// It is vendored.
+    /// The document is third-party code, by linguist's rules or `.gitattributes`.
     Vendored,
-    /// It is generated.
+    /// A program wrote the document, by linguist's rules or `.gitattributes`.
     Generated,
-    /// Whether its repository is public.
+    /// Whether the repository is public.
     Visibility(Visibility),
-    /// The SPDX identifier of its repository's licence, ignoring ASCII case.
+    /// The SPDX identifier of the repository's licence, ignoring ASCII case.
     License(String),
-    /// A topic of its repository, ignoring case.
+    /// A topic of the repository, ignoring case.
     Topic(String),
     /// A part of the last author's name or address, ignoring case.
     Author(String),
-    /// The time of its last change.
+    /// The document's last change is in this range.
     Updated(DateRange),
 }
 
