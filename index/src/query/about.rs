@@ -148,7 +148,7 @@ impl Interpreter<'_> {
     }
 
     /// Returns an error for the first qualifier that does not apply to the kind of documents searched.
-    pub(super) fn check_misfits(&self) -> Result<(), QueryError> {
+    pub(super) fn check_kind_qualifiers(&self) -> Result<(), QueryError> {
         let KindQualifiers { of_files, of_tickets, of_issues, of_repositories } =
             &self.kind_qualifiers;
         let written = |position: &Range<usize>| &self.input[position.clone()];

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::about::{About, KindQualifiers};
 use super::case;
 use super::error::{Alert, AlertCode, ErrorCode, QueryError};
-use super::foreign;
+use super::foreign_qualifiers;
 use super::group::Raw;
 use super::hints;
 use super::history::{Field, HistoryKind};
@@ -197,7 +197,7 @@ impl Interpreter<'_> {
             let error = error(format!("`{name}:` is for the history: add `type:{kind}`"));
             return error.with_rewrite(format!("type:{kind} {}", self.input.trim()));
         }
-        if let Some(advice) = foreign::advice(name, &term.value.text) {
+        if let Some(advice) = foreign_qualifiers::advice(name, &term.value.text) {
             let error = error(format!("there is no qualifier `{name}:` here: {}", advice.message));
             return match advice.replacement {
                 Some(replacement) => {
@@ -259,7 +259,7 @@ pub(super) fn checked(pattern: Pattern) -> Result<Node, QueryError> {
     Ok(Node::Pattern(pattern))
 }
 
-/// Suffixes that stack traces of Java and Rust give to anonymous code. The enclosing definition is searched instead.
+/// Suffixes for constructors, initialisers and closures in stack traces. The enclosing definition is searched instead.
 const NAMELESS: [&str; 3] = [".<init>", ".<clinit>", "::{{closure}}"];
 
 /// Splits names such as `Type::method`, `Type.method`, `Type#method`, `Type->method` and `Namespace\Type` at the last

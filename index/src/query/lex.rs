@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::command_line::is_option;
-use super::foreign;
+use super::foreign_qualifiers;
 use super::hints::looks_like_regex;
 use super::history::{Field, may_be_of_history};
 use super::qualifiers::{self, Qualifier};
@@ -194,7 +194,9 @@ impl Lexer<'_> {
             return (Name::Known(Qualifier::Field(field)), value_start);
         }
         let word = value.split(char::is_whitespace).next().unwrap_or(value);
-        if foreign::advice(name, word).is_some() || !qualifiers::misspelled(name).is_empty() {
+        if foreign_qualifiers::advice(name, word).is_some()
+            || !qualifiers::misspelled(name).is_empty()
+        {
             return (Name::Other(name.to_owned()), value_start);
         }
         none

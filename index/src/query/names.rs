@@ -104,12 +104,12 @@ pub(super) fn path_glob(glob: &str) -> String {
 const ONE: &str = "(?:[^/]|(?-u:[^/]))";
 
 /// Maximum nesting depth of choices such as `{a,{b,c}}`. Deeper ones are plain text.
-const MOST_CHOICES: usize = 8;
+const MAX_CHOICES: usize = 8;
 
 /// Translates a glob. `*` and `?` do not match `/`, `**` does, `**/` matches any number of segments, including none,
 /// and `{a,b}` is a choice.
 fn glob_source(glob: &str) -> String {
-    nested_source(glob, true, MOST_CHOICES)
+    nested_source(glob, true, MAX_CHOICES)
 }
 
 /// Returns the alternatives of a choice at the start of the text, and its length.
@@ -118,7 +118,7 @@ fn choice(text: &str) -> Option<(Vec<&str>, usize)> {
     let mut choices = Vec::new();
     for (at, c) in text.char_indices() {
         match c {
-            '{' if depth == MOST_CHOICES => return None,
+            '{' if depth == MAX_CHOICES => return None,
             '{' => depth += 1,
             ',' if depth == 1 => {
                 choices.push(&text[start..at]);

@@ -12,7 +12,7 @@ use super::lex::{Broken, Form, Name, PatternType, Term, Token, Value, split_name
 use super::options::ParseOptions;
 use super::qualifiers::{self, Qualifier};
 use super::question;
-use super::rewrite::{settle_alerts, settle_error};
+use super::rewrite::{complete_alerts, complete_error};
 use super::simplify::simplify;
 use super::tree::{Case, Filter, Matcher, Node, Pattern, QueryOptions, Scope};
 
@@ -38,12 +38,12 @@ pub struct Query {
 ///
 /// Returns an error if the query exceeds a limit of `options`, or contains an invalid qualifier or regular expression.
 pub fn parse(input: &str, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
-    match understand(input, options) {
+    match parse_once(input, options) {
         Ok(mut query) => {
-            settle_alerts(&mut query, options);
+            complete_alerts(&mut query, options);
             Ok(query)
         }
-        Err(error) => Err(settle_error(error, options)),
+        Err(error) => Err(complete_error(error, options)),
     }
 }
 
@@ -62,7 +62,7 @@ pub fn about(input: &str, options: &ParseOptions<'_>) -> About {
 }
 
 /// Parses a query without following its suggested rewrites.
-pub(super) fn understand(input: &str, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
+pub(super) fn parse_once(input: &str, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
     if input.len() > options.max_length {
         return Err(QueryError::new(
             ErrorCode::QueryTooLong,
@@ -126,7 +126,7 @@ fn interpret(
     };
     let mut root = interpreter.scope(raw, Case::Insensitive, false)?;
     interpreter.check_history(tokens)?;
-    interpreter.check_misfits()?;
+    interpreter.check_kind_qualifiers()?;
     if pattern_type != PatternType::Question {
         alternatives::ungrouped(tokens, &mut interpreter);
     }

@@ -1,6 +1,6 @@
 //! Expresses command-line options of other tools, such as `grep -w`, in the query syntax.
 
-use super::habits::with_slashes;
+use super::foreign_syntax::with_slashes;
 use super::interpret::quote;
 use super::lex::{Form, Name, PatternType, Term, Token};
 use super::options::ParseOptions;

@@ -5,17 +5,17 @@ use std::ops::Range;
 
 use super::error::{Alert, AlertCode, QueryError};
 use super::options::ParseOptions;
-use super::parse::{Query, understand};
+use super::parse::{Query, parse_once};
 
 /// Maximum number of steps for which a rewrite is followed.
-pub(super) const MOST_STEPS: usize = 8;
+pub(super) const MAX_STEPS: usize = 8;
 /// Maximum number of alerts whose rewrites are followed. A query with more has other problems.
-const MOST_ALERTS: usize = 8;
+const MAX_ALERTS: usize = 8;
 
 /// Follows the rewrites of a query's alerts, and removes duplicate alerts.
-pub(super) fn settle_alerts(query: &mut Query, options: &ParseOptions<'_>) {
+pub(super) fn complete_alerts(query: &mut Query, options: &ParseOptions<'_>) {
     let unknown = query.unknown_attributes.iter_mut().map(|(_, alert)| alert);
-    for alert in query.alerts.iter_mut().chain(unknown).take(MOST_ALERTS) {
+    for alert in query.alerts.iter_mut().chain(unknown).take(MAX_ALERTS) {
         let code = alert.code;
         if code == AlertCode::LiteralQuery {
             continue;
@@ -36,10 +36,10 @@ pub(super) fn settle_alerts(query: &mut Query, options: &ParseOptions<'_>) {
 }
 
 /// Follows the rewrite of an error to a valid query.
-pub(super) fn settle_error(mut error: QueryError, options: &ParseOptions<'_>) -> QueryError {
-    for _ in 0..MOST_STEPS {
+pub(super) fn complete_error(mut error: QueryError, options: &ParseOptions<'_>) -> QueryError {
+    for _ in 0..MAX_STEPS {
         let Some(rewrite) = &error.rewrite else { break };
-        match understand(rewrite, options) {
+        match parse_once(rewrite, options) {
             Ok(_) => break,
             Err(next) => error.rewrite = next.rewrite,
         }
@@ -48,8 +48,8 @@ pub(super) fn settle_error(mut error: QueryError, options: &ParseOptions<'_>) ->
 }
 
 fn settled(mut text: String, code: AlertCode, options: &ParseOptions<'_>) -> Option<String> {
-    for _ in 0..MOST_STEPS {
-        let alerts = match understand(&text, options) {
+    for _ in 0..MAX_STEPS {
+        let alerts = match parse_once(&text, options) {
             Ok(query) => query.alerts,
             Err(error) => {
                 text = error.rewrite?;

@@ -4,7 +4,7 @@
 use super::interpret::quote;
 use super::lex::{Form, Name, PatternType, Token};
 use super::options::ParseOptions;
-use super::parse::{find_pattern_type, read, understand};
+use super::parse::{find_pattern_type, parse_once, read};
 use super::qualifiers::Qualifier;
 
 /// A query of consecutive words, rewritten in two unambiguous ways.
@@ -23,7 +23,7 @@ pub fn together(input: &str, options: &ParseOptions<'_>) -> Option<Together> {
         return None;
     }
     // Queries with alerts probably need other corrections first.
-    understand(input, options).ok().filter(|query| query.alerts.is_empty())?;
+    parse_once(input, options).ok().filter(|query| query.alerts.is_empty())?;
     let (tokens, _) = read(input, PatternType::Literal, options).ok()?;
     let mut words = Vec::new();
     let mut others_after = false;

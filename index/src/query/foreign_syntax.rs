@@ -8,9 +8,9 @@ use super::error::{Alert, AlertCode};
 use super::interpret::quote;
 use super::lex::{Form, Name, PatternType, Term, Token, tokens};
 use super::options::ParseOptions;
-use super::parse::{find_pattern_type, quoted_phrase, understand, words};
+use super::parse::{find_pattern_type, parse_once, quoted_phrase, words};
 use super::qualifiers;
-use super::rewrite::MOST_STEPS;
+use super::rewrite::MAX_STEPS;
 
 /// Opening and closing quotes of other tools.
 const QUOTES: [(&str, &str); 4] = [("'", "'"), ("`", "`"), ("“„‟”", "”“‟"), ("‘‚’", "’‘")];
@@ -43,8 +43,8 @@ pub fn meant(input: &str, options: &ParseOptions<'_>) -> Meant {
     let is_ungrouped = |query: &super::Query| {
         query.alerts.iter().any(|alert| alert.code == AlertCode::UngroupedOr)
     };
-    let has_or = understand(input, options).is_ok_and(|query| is_ungrouped(&query));
-    for _ in 0..MOST_STEPS {
+    let has_or = parse_once(input, options).is_ok_and(|query| is_ungrouped(&query));
+    for _ in 0..MAX_STEPS {
         if let Some(correction) = phrase(&text).or_else(|| word(&text)) {
             let Correction { code, start, end, instead, message } = correction;
             let is_first = text == input;
@@ -53,7 +53,7 @@ pub fn meant(input: &str, options: &ParseOptions<'_>) -> Meant {
             meant.alerts.push(Alert { code, message, position, rewrite: None });
             continue;
         }
-        let Ok(query) = understand(&text, options) else { break };
+        let Ok(query) = parse_once(&text, options) else { break };
         if query.alerts.iter().any(|alert| alert.code == AlertCode::LiteralQuery) {
             meant.queries.extend([quoted_phrase(&text), separate(&text)]);
             break;
@@ -70,7 +70,7 @@ pub fn meant(input: &str, options: &ParseOptions<'_>) -> Meant {
     }
     let mut known = vec![input.trim().to_owned()];
     meant.queries.retain(|query| {
-        let is_new = !known.contains(query) && understand(query, options).is_ok();
+        let is_new = !known.contains(query) && parse_once(query, options).is_ok();
         known.push(query.clone());
         is_new
     });
