@@ -24,20 +24,20 @@ const MAX_REPOSITORIES: usize = 5;
 
 /// Calls a node, and records the call and its answer.
 pub(crate) fn send_request(
-    world: &Testbed,
+    testbed: &Testbed,
     client: &str,
     node: &Node,
     call: Call,
     url: &str,
 ) -> Answer {
-    let begun = world.history.now();
+    let begun = testbed.history.now();
     let answer = match request(&call, url).send(&node.host, ANSWER_TIMEOUT) {
         Ok(reply) => answer(&call, &reply),
         Err(error) => Answer::Failed(error.to_string()),
     };
-    let span = Span { begun, ended: world.history.now() };
+    let span = Span { begun, ended: testbed.history.now() };
     let (client, node) = (client.to_owned(), node.name.clone());
-    world.history.add(Entry::Operation(Operation {
+    testbed.history.add(Entry::Operation(Operation {
         client,
         node,
         span,
@@ -110,12 +110,12 @@ fn found(body: &Value) -> Answer {
 }
 
 /// Searches until the end of the run.
-pub(crate) fn search(world: &Arc<Testbed>, client: &str, mut random: Random) {
-    while !world.is_over() {
-        let node = &world.nodes[random.index(world.nodes.len())];
+pub(crate) fn search(testbed: &Arc<Testbed>, client: &str, mut random: Random) {
+    while !testbed.is_over() {
+        let node = &testbed.nodes[random.index(testbed.nodes.len())];
         let call = Call::Search { require_complete: random.percent(30) };
-        send_request(world, client, node, call, "");
-        world.pause(random.between(20, 250));
+        send_request(testbed, client, node, call, "");
+        testbed.pause(random.between(20, 250));
     }
 }
 
@@ -160,47 +160,47 @@ impl<'a> Writer<'a> {
     }
 
     /// Changes repositories until the end of the run.
-    pub(crate) fn work(mut self, world: &Arc<Testbed>) -> Result<WriterState> {
-        while !world.is_over() {
+    pub(crate) fn work(mut self, testbed: &Arc<Testbed>) -> Result<WriterState> {
+        while !testbed.is_over() {
             let choice = self.random.below(100);
             let last = self.remotes.len();
             if last < MAX_REPOSITORIES && (last == 0 || choice < 20) {
                 self.made += 1;
                 let name = format!("chaos/{}-{}", self.client, self.made);
-                let remote = Remote::new(self.folder, &name, &mut self.random, &world.history)?;
+                let remote = Remote::new(self.folder, &name, &mut self.random, &testbed.history)?;
                 self.remotes.push((remote, Step::Adding));
-                self.retry(world, last);
+                self.retry(testbed, last);
             } else if last > 0 {
                 let place = self.random.index(last);
                 if choice > 92 && self.remotes[place].1 == Step::Added {
                     self.remotes[place].1 = Step::Removing;
                 }
                 match self.remotes[place].1 {
-                    Step::Added => self.push(world, place)?,
-                    Step::Adding | Step::Removing => self.retry(world, place),
+                    Step::Added => self.push(testbed, place)?,
+                    Step::Adding | Step::Removing => self.retry(testbed, place),
                 }
             }
-            world.pause(self.random.between(50, 600));
+            testbed.pause(self.random.between(50, 600));
         }
         let remotes = self.remotes.into_iter().map(|(remote, _)| remote).collect();
         Ok(WriterState { remotes, gone: self.gone })
     }
 
     /// Repeats a request that has not been acknowledged.
-    fn retry(&mut self, world: &Testbed, place: usize) {
+    fn retry(&mut self, testbed: &Testbed, place: usize) {
         let (remote, step) = &self.remotes[place];
         let (name, url) = (remote.name.clone(), remote.url());
         match step {
             Step::Adding => {
-                if self.send_request(world, Call::Add(name.clone()), &url) == Answer::Accepted {
+                if self.send_request(testbed, Call::Add(name.clone()), &url) == Answer::Accepted {
                     let (remote, step) = &mut self.remotes[place];
                     *step = Step::Added;
                     remote.promise();
-                    self.wait_for(world, &name);
+                    self.wait_for(testbed, &name);
                 }
             }
             Step::Removing => {
-                let answer = self.send_request(world, Call::Remove(name), &url);
+                let answer = self.send_request(testbed, Call::Remove(name), &url);
                 if matches!(answer, Answer::Accepted | Answer::Unknown) {
                     let (remote, _) = self.remotes.swap_remove(place);
                     self.gone.push(remote.name);
@@ -210,33 +210,33 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn push(&mut self, world: &Testbed, place: usize) -> Result<()> {
+    fn push(&mut self, testbed: &Testbed, place: usize) -> Result<()> {
         let remote = &mut self.remotes[place].0;
-        remote.push(&world.history)?;
+        remote.push(&testbed.history)?;
         let name = remote.name.clone();
-        if self.send_request(world, Call::Sync(name.clone()), "") == Answer::Accepted {
+        if self.send_request(testbed, Call::Sync(name.clone()), "") == Answer::Accepted {
             self.remotes[place].0.promise();
             if self.random.percent(70) {
-                self.wait_for(world, &name);
+                self.wait_for(testbed, &name);
             }
         }
         Ok(())
     }
 
     /// Polls a repository until it is ready, as a user would.
-    fn wait_for(&mut self, world: &Testbed, name: &str) {
+    fn wait_for(&mut self, testbed: &Testbed, name: &str) {
         let until = Instant::now() + INDEXING_TIMEOUT;
-        while !world.is_over() && Instant::now() < until {
-            let shown = self.send_request(world, Call::Show(name.to_owned()), "");
+        while !testbed.is_over() && Instant::now() < until {
+            let shown = self.send_request(testbed, Call::Show(name.to_owned()), "");
             if matches!(shown, Answer::Shown { state, .. } if state == "ready") {
                 return;
             }
-            world.pause(self.random.between(50, 300));
+            testbed.pause(self.random.between(50, 300));
         }
     }
 
-    fn send_request(&mut self, world: &Testbed, call: Call, url: &str) -> Answer {
-        let node = &world.nodes[self.random.index(world.nodes.len())];
-        send_request(world, &self.client, node, call, url)
+    fn send_request(&mut self, testbed: &Testbed, call: Call, url: &str) -> Answer {
+        let node = &testbed.nodes[self.random.index(testbed.nodes.len())];
+        send_request(testbed, &self.client, node, call, url)
     }
 }

@@ -15,12 +15,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Requests the state of every repository that ever existed, updates the existing ones, and searches through every
 /// node. The checks evaluate the answers later.
-pub(crate) fn request_final_state(world: &Testbed, remotes: &[Remote], gone: &[String]) {
+pub(crate) fn request_final_state(testbed: &Testbed, remotes: &[Remote], gone: &[String]) {
     let until = Instant::now() + INDEXING_TIMEOUT;
-    let mut turn = world.nodes.iter().cycle();
+    let mut turn = testbed.nodes.iter().cycle();
     let mut present = Vec::new();
     let mut ask_next =
-        |call: Call| turn.next().map(|node| send_request(world, JUDGE, node, call, ""));
+        |call: Call| turn.next().map(|node| send_request(testbed, JUDGE, node, call, ""));
     for name in gone {
         ask_next(Call::Show(name.clone()));
     }
@@ -58,15 +58,16 @@ pub(crate) fn request_final_state(world: &Testbed, remotes: &[Remote], gone: &[S
             std::thread::sleep(POLL_INTERVAL);
         }
     }
-    for node in &world.nodes {
-        search(world, node, until);
+    for node in &testbed.nodes {
+        search(testbed, node, until);
     }
 }
 
 /// Repeats a search until the answer is complete.
-fn search(world: &Testbed, node: &Node, until: Instant) {
+fn search(testbed: &Testbed, node: &Node, until: Instant) {
     loop {
-        let answer = send_request(world, JUDGE, node, Call::Search { require_complete: false }, "");
+        let answer =
+            send_request(testbed, JUDGE, node, Call::Search { require_complete: false }, "");
         if matches!(answer, Answer::Found { complete: true, .. }) || Instant::now() >= until {
             return;
         }

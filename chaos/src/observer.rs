@@ -13,25 +13,25 @@ const POLL_INTERVAL_MS: u64 = 250;
 /// Delay before a node that ended unexpectedly is restarted, as a platform would do.
 const RESTART_AFTER: Duration = Duration::from_secs(1);
 
-pub(crate) fn watch(world: &Arc<Testbed>, place: usize) {
-    let node = &world.nodes[place];
+pub(crate) fn watch(testbed: &Arc<Testbed>, place: usize) {
+    let node = &testbed.nodes[place];
     let mut last: Option<View> = None;
-    while !world.is_over() {
+    while !testbed.is_over() {
         if let Some(status) = node.unexpected_end() {
-            let at = world.history.now();
-            world.history.add(Entry::Ended(Ended { node: node.name.clone(), at, status }));
+            let at = testbed.history.now();
+            testbed.history.add(Entry::Ended(Ended { node: node.name.clone(), at, status }));
             std::thread::sleep(RESTART_AFTER);
             if let Err(error) = node.start() {
-                world.history.wrong(format!("{} cannot be started again: {error:#}", node.name));
+                testbed.history.wrong(format!("{} cannot be started again: {error:#}", node.name));
             }
         }
-        if let Some(view) = view(world, node)
+        if let Some(view) = view(testbed, node)
             && last.as_ref().is_none_or(|last| has_changed(last, &view))
         {
-            world.history.add(Entry::View(view.clone()));
+            testbed.history.add(Entry::View(view.clone()));
             last = Some(view);
         }
-        world.pause(POLL_INTERVAL_MS);
+        testbed.pause(POLL_INTERVAL_MS);
     }
 }
 
@@ -40,12 +40,12 @@ fn has_changed(last: &View, view: &View) -> bool {
     what(last) != what(view) || last.shards != view.shards
 }
 
-fn view(world: &Testbed, node: &Node) -> Option<View> {
+fn view(testbed: &Testbed, node: &Node) -> Option<View> {
     let start = node.starts();
-    let begun = world.history.now();
+    let begun = testbed.history.now();
     let raft = node.cluster()?["raft"].clone();
     let map = node.get("/api/v1/cluster/shards").filter(|reply| reply.status == 200)?.json();
-    let ended = world.history.now();
+    let ended = testbed.history.now();
     let text = |value: &Value| value.as_str().map(str::to_owned);
     let shards = map["shards"].as_array()?;
     let shards = shards.iter().map(|shard| Some((shard["epoch"].as_u64()?, text(&shard["owner"]))));

@@ -58,18 +58,18 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     let plan = plan(options, &folder)?;
     let database = Server::new("the database", options.database, options.database_pid.clone());
     let store = Server::new("the object store", options.store, options.store_pid.clone());
-    let world = Testbed::new(&plan, database, store)?;
+    let testbed = Testbed::new(&plan, database, store)?;
     println!("{} nodes, {} shards, {} a shard", plan.nodes, SHARDS, plan.replicas);
-    world.start(BOUND).context("the cluster does not start")?;
-    println!("{} started", clock(world.history.now()));
-    let broken = work(&world, options, &folder);
+    testbed.start(BOUND).context("the cluster does not start")?;
+    println!("{} started", clock(testbed.history.now()));
+    let broken = work(&testbed, options, &folder);
     if let Err(error) = &broken {
-        world.history.wrong(format!("{error:#}"));
+        testbed.history.wrong(format!("{error:#}"));
     }
-    logs(&world);
+    logs(&testbed);
     // The binary is large, and no longer needed.
     fs::remove_file(&plan.program)?;
-    let entries = world.history.finish()?;
+    let entries = testbed.history.finish()?;
     let verdict = check::judge(&entries, rules(options.replicas));
     let path = options.report.clone().unwrap_or_else(|| folder.join("report.md"));
     report::write(&path, options, &entries, &verdict)?;
@@ -98,28 +98,28 @@ fn plan(options: &Options, folder: &Path) -> Result<Plan> {
 }
 
 /// Runs the clients and faults, and then the final requests of the judge.
-fn work(world: &Arc<Testbed>, options: &Options, folder: &Path) -> Result<()> {
+fn work(testbed: &Arc<Testbed>, options: &Options, folder: &Path) -> Result<()> {
     let remotes: PathBuf = folder.join("remotes");
     let left = std::thread::scope(|scope| {
-        for place in 0..world.nodes.len() {
-            scope.spawn(move || observer::watch(world, place));
+        for place in 0..testbed.nodes.len() {
+            scope.spawn(move || observer::watch(testbed, place));
         }
         for number in 1..=SEARCHERS {
             let client = format!("searcher-{number}");
             let random = Random::named(options.seed, &client);
-            scope.spawn(move || clients::search(world, &client, random));
+            scope.spawn(move || clients::search(testbed, &client, random));
         }
         let writers: Vec<_> = (1..=WRITERS)
             .map(|number| {
                 let client = format!("writer-{number}");
                 let random = Random::named(options.seed, &client);
                 let remotes = &remotes;
-                scope.spawn(move || Writer::new(&client, random, remotes).work(world))
+                scope.spawn(move || Writer::new(&client, random, remotes).work(testbed))
             })
             .collect();
         // The faults run in a thread too, so that the others are still stopped if it panics.
-        let broken = scope.spawn(|| inject_faults(world, options)).join();
-        world.is_over.store(true, Ordering::Release);
+        let broken = scope.spawn(|| inject_faults(testbed, options)).join();
+        testbed.is_over.store(true, Ordering::Release);
         let mut all = WriterState::default();
         for writer in writers {
             let left = writer.join().map_err(|_| anyhow!("a writer panicked"))??;
@@ -128,33 +128,33 @@ fn work(world: &Arc<Testbed>, options: &Options, folder: &Path) -> Result<()> {
         }
         broken.map_err(|_| anyhow!("whoever breaks panicked"))?.map(|()| all)
     })?;
-    world.settle(BOUND)?;
-    println!("{} the judge asks", clock(world.history.now()));
-    final_requests::request_final_state(world, &left.remotes, &left.gone);
+    testbed.settle(BOUND)?;
+    println!("{} the judge asks", clock(testbed.history.now()));
+    final_requests::request_final_state(testbed, &left.remotes, &left.gone);
     Ok(())
 }
 
-fn inject_faults(world: &Testbed, options: &Options) -> Result<()> {
+fn inject_faults(testbed: &Testbed, options: &Options) -> Result<()> {
     let until = Instant::now() + Duration::from_secs_f64(options.minutes * 60.0);
     for (number, step) in (1..).zip(Schedule::new(options.seed, &options.only)) {
-        world.pause(step.gap);
+        testbed.pause(step.gap);
         if Instant::now() >= until {
             break;
         }
-        let (begun, kind) = (clock(world.history.now()), step.kind.name());
+        let (begun, kind) = (clock(testbed.history.now()), step.kind.name());
         println!("{begun} {number:>3} {kind}");
-        let fault = faults::inject(world, number, step, BOUND)?;
+        let fault = faults::inject(testbed, number, step, BOUND)?;
         println!("{}     {}", clock(fault.settled), fault.detail);
-        world.history.add(Entry::Fault(fault));
+        testbed.history.add(Entry::Fault(fault));
     }
     Ok(())
 }
 
 /// Records all panics in the logs as problems.
-fn logs(world: &Testbed) {
-    for node in &world.nodes {
+fn logs(testbed: &Testbed) {
+    for node in &testbed.nodes {
         for line in node.log().lines().filter(|line| line.contains("panicked at")) {
-            world.history.wrong(format!("{} panicked: {line}", node.name));
+            testbed.history.wrong(format!("{} panicked: {line}", node.name));
         }
     }
 }

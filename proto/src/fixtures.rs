@@ -50,7 +50,7 @@ fn part(part: search_part::Part) -> SearchPart {
 }
 
 #[test]
-fn of_the_cluster() {
+fn cluster_messages_match_their_fixtures() {
     let (kind, payload) = ("append".to_owned(), b"\x01{}".to_vec().into());
     check("raft-request", RaftRequest { kind, target: 9_007_199_254_740_991, payload });
     check("raft-response", RaftResponse { payload: b"\x01\"Conflict\"".to_vec().into() });
@@ -64,7 +64,7 @@ fn of_the_cluster() {
 }
 
 #[test]
-fn of_searches() {
+fn search_messages_match_their_fixtures() {
     let request = SearchRequest {
         request_id: "01a1".to_owned(),
         tenant: "default".to_owned(),
@@ -127,7 +127,7 @@ fn of_searches() {
 }
 
 #[test]
-fn of_forwarded_requests() {
+fn forwarded_requests_match_their_fixtures() {
     let request = ForwardRequest {
         request_id: "01a1".to_owned(),
         shard: shards().pop(),

@@ -97,7 +97,7 @@ fn found(reply: &Reply) -> Vec<String> {
 }
 
 #[test]
-fn nothing_is_served_to_who_has_not_signed_in() {
+fn anonymous_requests_are_refused() {
     let guarded = Guarded::start();
     for (method, target) in [
         ("GET", "/api/v1/search?q=x"),
@@ -127,7 +127,7 @@ fn nothing_is_served_to_who_has_not_signed_in() {
 }
 
 #[test]
-fn the_servers_own_folders_are_nobodys_business() {
+fn local_paths_are_refused_by_default_with_sign_in() {
     let (git, folder) = (Git::new("shop"), tempfile::tempdir().unwrap());
     let server = Server::start_with(&ServerOptions::set(&[&token_file(folder.path())]));
     let added = signed("POST", "/api/v1/repos", ADMINISTRATOR).json(&json!({"url": git.url()}));
@@ -135,7 +135,7 @@ fn the_servers_own_folders_are_nobodys_business() {
 }
 
 #[test]
-fn roles_allow_what_they_are_for() {
+fn each_role_has_its_permissions() {
     let shop = Git::with_files("shop", &[("a.txt", b"needle\n")]);
     let guarded = Guarded::start();
     let [developer, lead, operator] =
@@ -220,7 +220,7 @@ fn nobody_gives_a_token_more_than_they_have() {
 }
 
 #[test]
-fn a_hidden_repository_is_nowhere_to_be_learnt_of() {
+fn no_answer_reveals_a_hidden_repository() {
     let open =
         Git::with_files("open", &[("src/a.rs", b"fn needle() {}\n"), ("b.py", b"needle = 1\n")]);
     let secret = Git::with_files(

@@ -10,9 +10,9 @@ use crate::harness::{Server, ServerOptions};
 /// Sets the issues that the forge returns for a repository.
 fn set_issues(forge: &Forge, repository: &str, issues: &[Value]) {
     let list = format!("/api/v1/repos/{repository}/issues");
-    forge.host.tell(&list, Some(json!(issues)));
+    forge.host.set_answer(&list, Some(json!(issues)));
     for one in issues {
-        forge.host.tell(&format!("{list}/{}", one["number"]), Some(one.clone()));
+        forge.host.set_answer(&format!("{list}/{}", one["number"]), Some(one.clone()));
     }
 }
 
@@ -26,7 +26,7 @@ fn issue(number: u32, title: &str, author: &str, label: &str) -> Value {
 
 fn set_user(forge: &Forge, login: &str, name: &str, description: &str) {
     let user = json!({"login": login, "full_name": name, "description": description, "visibility": "public"});
-    forge.host.tell(&format!("/api/v1/users/{login}"), Some(user));
+    forge.host.set_answer(&format!("/api/v1/users/{login}"), Some(user));
 }
 
 /// Returns the repositories and names of all results, and the whole answer.
@@ -49,14 +49,16 @@ fn readers_of_a_repository_find_its_people() {
     forge.add_credential(&guarded.server, ADMINISTRATOR);
     let profile =
         json!({"full_name": "Acme Tools", "description": "Planners", "visibility": "public"});
-    forge.host.tell("/api/v1/orgs/acme", Some(profile));
+    forge.host.set_answer("/api/v1/orgs/acme", Some(profile));
     set_user(&forge, "ann", "Ann Lee", "Writes parsers");
     set_user(&forge, "bob", "Bob", "");
     set_user(&forge, "eve", "Eve Stone", "Keeps vaults");
     set_user(&forge, "mallory", "", "Also keeps vaults");
     let shown_to = |repository: &str, names: &[&str]| {
         let names: Vec<Value> = names.iter().map(|name| json!({"login": name})).collect();
-        forge.host.tell(&format!("/api/v1/repos/{repository}/collaborators"), Some(json!(names)));
+        forge
+            .host
+            .set_answer(&format!("/api/v1/repos/{repository}/collaborators"), Some(json!(names)));
     };
     shown_to("acme/app", &["ann", "bob"]);
     shown_to("acme/secret", &["bob"]);
@@ -65,7 +67,7 @@ fn readers_of_a_repository_find_its_people() {
     hidden["comments"] = json!(1);
     set_issues(&forge, "acme/secret", &[hidden]);
     let comment = json!({"body": "Me, too.", "created_at": "2026-02-02T03:04:05Z", "user": {"login": "mallory"}});
-    forge.host.tell("/api/v1/repos/acme/secret/issues/2/comments", Some(json!([comment])));
+    forge.host.set_answer("/api/v1/repos/acme/secret/issues/2/comments", Some(json!([comment])));
     // A second repository with the same files.
     let beside = forge.git.path().parent().unwrap().join("secret.git");
     std::os::unix::fs::symlink(forge.git.path().join(".git"), beside).unwrap();
@@ -105,7 +107,7 @@ fn readers_of_a_repository_find_its_people() {
     succeeded(&guarded.cli(ADMINISTRATOR, &["connect", "sync", &url, "--wait"]));
     soon("Ann finds everyone", || found(&guarded, &ann, "type:user").0 == everyone);
     forge.has(&[forge.repository(1, "acme/app")]);
-    forge.host.tell("/api/v1/repositories/2", None);
+    forge.host.set_answer("/api/v1/repositories/2", None);
     succeeded(&guarded.cli(ADMINISTRATOR, &["connect", "sync", &url, "--wait"]));
     soon("its people are gone", || {
         found(&guarded, &bob, "type:user").0 == ["users/ann", "users/bob"]
@@ -168,16 +170,16 @@ fn issues_get_the_new_names_of_their_labels() {
     let server = Server::start_with(&ServerOptions::set(&[PLAIN]));
     forge.add_credential(&server, "");
     let labels = "/api/v1/repos/acme/app/labels";
-    forge.host.tell(labels, Some(json!([{"id": 1, "name": "bug"}])));
-    forge.host.tell("/api/v1/repos/acme/app/milestones", Some(json!([])));
+    forge.host.set_answer(labels, Some(json!([{"id": 1, "name": "bug"}])));
+    forge.host.set_answer("/api/v1/repos/acme/app/milestones", Some(json!([])));
     set_issues(&forge, "acme/app", &[issue(1, "Panic", "ann", "bug")]);
     forge.has(&[forge.repository(1, "acme/app")]);
     succeeded(&server.cli(&["connect", &forge.url(), "--issues", "--wait"]));
     soon("the issue is found", || server.paths("type:issue label:bug").len() == 1);
 
     // Renaming a label does not change the issue, so the forge does not list it as updated.
-    forge.host.tell("/api/v1/repos/acme/app/issues", Some(json!([])));
-    forge.host.tell(labels, Some(json!([{"id": 1, "name": "defect"}])));
+    forge.host.set_answer("/api/v1/repos/acme/app/issues", Some(json!([])));
+    forge.host.set_answer(labels, Some(json!([{"id": 1, "name": "defect"}])));
     let hook = Hook::of(&server, &forge);
     assert_eq!(hook.send(&server, "label", r#"{"repository":{"id":1}}"#).status, 202);
     soon("it has the new name", || server.paths("type:issue label:defect plan").len() == 1);

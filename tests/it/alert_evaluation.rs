@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::github;
 use crate::harness::{
-    ApiHost, Cluster, Database, Git, POSTGRES, Reply, Request, SETTLED, Server, ServerOptions, Way,
-    escape, server,
+    ApiHost, Cluster, Database, Git, POSTGRES, Reply, Request, SETTLED, Server, ServerOptions,
+    TcpProxy, escape, server,
 };
 
 /// Sends requests, with a token if the server has access control.
@@ -213,7 +213,7 @@ fn issues_are_reported_when_they_begin_to_match() {
         issue
     };
     let api = ApiHost::start();
-    api.tell(github::ISSUES, 200, "", json!([github::issue(1, "Panic at the start")]));
+    api.set_answer(github::ISSUES, 200, "", json!([github::issue(1, "Panic at the start")]));
     let (_git, server) = github::connected(&api);
     let client = Client(server.address, None);
     wait_for("the first issue", || server.paths("type:issue panic").len() == 1);
@@ -228,7 +228,7 @@ fn issues_are_reported_when_they_begin_to_match() {
         issue(3, "Panic in the parser", "2090-01-01", json!([])),
         issue(1, "Panic at the start", "2090-01-01", json!([{"name": "bug"}])),
     ]);
-    api.tell(github::ISSUES, 200, "", issues);
+    api.set_answer(github::ISSUES, 200, "", issues);
     github::send_webhook(&server, &api, r#"{"action":"opened","repository":{"id":1}}"#);
     for (alert, number) in [("words", 3), ("label", 1), ("pulls", 4)] {
         let event = &client.events(alert, 1)[0];
@@ -237,16 +237,16 @@ fn issues_are_reported_when_they_begin_to_match() {
     }
 }
 
-fn database() -> (Database, Way, String) {
+fn database() -> (Database, TcpProxy, String) {
     let [.., address, _] = server(POSTGRES);
-    let (database, way) = (Database::new(), Way::to(address.parse().unwrap()));
-    let setting = format!("database_url={}", database.behind(&way));
-    (database, way, setting)
+    let (database, proxy) = (Database::new(), TcpProxy::to(address.parse().unwrap()));
+    let setting = format!("database_url={}", database.behind(&proxy));
+    (database, proxy, setting)
 }
 
 #[test]
 fn an_alert_sees_what_its_owner_may_see_at_that_moment() {
-    let (database, _way, setting) = database();
+    let (database, _proxy, setting) = database();
     let guarded = Guarded::start_with(&["git.allow_local_paths=true", &setting]);
     let tokens = [("default", "ann"), ("default", "bob"), ("other", "eve")]
         .map(|(tenant, name)| guarded.token(tenant, name, "developer"));
@@ -315,7 +315,7 @@ fn kill_before_event(
 
 #[test]
 fn a_killed_server_and_an_earlier_release_lose_no_event() {
-    let (database, _way, setting) = database();
+    let (database, _proxy, setting) = database();
     let (data, options) = (tempfile::tempdir().unwrap(), ServerOptions::set(&[&setting]));
     let server = Server::start_in(data.path(), &options);
     let git = Git::with_files("app", &[("a.txt", b"needle before\n")]);
@@ -352,12 +352,12 @@ fn mirror_manifests(cluster: &Cluster) -> Vec<PathBuf> {
 
 #[test]
 fn the_next_owner_of_a_shard_records_the_event() {
-    let (database, _way, setting) = database();
+    let (database, _proxy, setting) = database();
     let mut cluster = Cluster::start(3, &["cluster.heartbeat_timeout_seconds=3", &setting]);
     cluster.settled(0, 3);
     let git = Git::with_files("app", &[("a.txt", b"needle before\n")]);
     cluster.add(0, &git.url());
-    cluster.at_rest(1);
+    cluster.wait_for_backups(1);
     let owner = cluster.owner_of(0, "owner/app");
     let client = Client(cluster.nodes[(owner + 1) % 3].http, None);
     client.create("lines", "needle");

@@ -122,7 +122,7 @@ fn every_node_reports_an_archived_repository_and_another_owner_restores_it() {
     let mut cluster = Cluster::start(3, &[]);
     cluster.settled(0, 3);
     cluster.add_whole(0, &git.url());
-    cluster.at_rest(1);
+    cluster.wait_for_backups(1);
     let owner = cluster.owner_of(0, "owner/shop");
     let other = (owner + 1) % 3;
     let archived = cluster.cli(other, &["repo", "archive", "owner/shop", "--wait"]);
@@ -188,7 +188,7 @@ impl Subject {
 }
 
 #[test]
-fn a_killed_server_ends_where_the_last_request_wanted_it() {
+fn the_last_archive_or_restore_request_survives_a_kill() {
     let mut random = Random::new(20_261_221);
     let data = tempfile::tempdir().unwrap();
     let options = ServerOptions::default();

@@ -286,7 +286,7 @@ fn pages_of_other_sites_reach_nothing() {
 }
 
 #[test]
-fn a_client_that_dawdles_is_cut_off() {
+fn a_slow_request_times_out() {
     use std::io::{Read, Write};
     let server = Server::start_with(&ServerOptions::set(&["http.read_timeout_seconds=1"]));
     let mut slow = std::net::TcpStream::connect(server.address).unwrap();

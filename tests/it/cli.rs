@@ -81,7 +81,7 @@ fn exit_status_is_that_of_grep() {
 }
 
 #[test]
-fn a_wrong_query_is_shown_with_its_place_and_no_results() {
+fn a_query_error_shows_its_position_and_no_results() {
     let (_git, server) = indexed();
     let ran = server.cli(&["search", "needle lang:rusty"]);
     assert_eq!((ran.code, ran.stdout.as_str()), (2, ""));
@@ -156,7 +156,7 @@ fn facets_and_explanation_take_the_place_of_results() {
 }
 
 #[test]
-fn limits_page_through_and_say_what_is_left() {
+fn a_limit_spans_pages_and_reports_further_results() {
     let files: Vec<(String, Vec<u8>)> =
         (0..30).map(|n| (format!("f{n:02}.txt"), b"common\n".to_vec())).collect();
     let files: Vec<(&str, &[u8])> =

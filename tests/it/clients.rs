@@ -20,13 +20,13 @@ use crate::concurrency::{metric, wait_until};
 use crate::harness::{Git, Reply, Request, Server, ServerOptions, escape};
 
 /// A server with three repositories, one of them hidden from Ann.
-struct Three {
+struct Fixture {
     guarded: Guarded,
     ann: String,
     _git: [Git; 3],
 }
 
-impl Three {
+impl Fixture {
     fn start() -> Self {
         let git = [
             Git::with_files(
@@ -122,8 +122,8 @@ fn assert_hides(answer: &str) {
 
 #[test]
 fn src_search_streams_what_its_caller_may_find() {
-    let three = Three::start();
-    let events = three.stream(&three.ann, "needle");
+    let fixture = Fixture::start();
+    let events = fixture.stream(&fixture.ann, "needle");
     let found = matches(&events);
     assert_eq!(found.len(), 2, "{events:?}");
     let rust = found.iter().find(|one| one["path"] == "src/a.rs").unwrap();
@@ -144,14 +144,14 @@ fn src_search_streams_what_its_caller_may_find() {
     let kinds = filters.unwrap().as_array().unwrap().len();
     assert_eq!(kinds, 4, "two repositories and two languages: {events:?}");
 
-    let all = three.stream(ADMINISTRATOR, "needle");
+    let all = fixture.stream(ADMINISTRATOR, "needle");
     assert_eq!(matches(&all).len(), 4, "{all:?}");
     for query in ["needle", "needle count:all", "type:repo owner", "type:symbol needle", "lang:go"]
     {
-        assert_hides(&format!("{:?}", three.stream(&three.ann, query)));
+        assert_hides(&format!("{:?}", fixture.stream(&fixture.ann, query)));
     }
     let [hidden, missing] = ["secret", "nosuch"].map(|name| {
-        let events = three.stream(&three.ann, &format!("repo:{name} needle"));
+        let events = fixture.stream(&fixture.ann, &format!("repo:{name} needle"));
         let normalized = events.into_iter().map(|(event, mut data)| {
             if let Some(data) = data.as_object_mut() {
                 data.remove("durationMs");
@@ -161,16 +161,16 @@ fn src_search_streams_what_its_caller_may_find() {
         normalized.collect::<Vec<_>>()
     });
     assert_eq!(hidden, missing);
-    for (token, status) in [("nonsense", 401), (three.ann.as_str(), 200)] {
+    for (token, status) in [("nonsense", 401), (fixture.ann.as_str(), 200)] {
         let request = Request::new("GET", "/.api/search/stream?q=x")
             .header("Authorization", &format!("token {token}"));
-        assert_eq!(three.send(&request).status, status);
+        assert_eq!(fixture.send(&request).status, status);
     }
 }
 
 #[test]
 fn sourcegraphs_queries_find_what_they_do_there() {
-    let three = Three::start();
+    let fixture = Fixture::start();
     for (query, expected) in [
         // Words form one text, operators are case-insensitive, and qualifiers around alternatives apply to all of them.
         ("a needle", &["content open:src/a.rs"][..]),
@@ -199,7 +199,7 @@ fn sourcegraphs_queries_find_what_they_do_there() {
         ("type:symbol needle", &["symbol open:src/a.rs"]),
         ("context:global content:\"def thread\"", &["content other:b.py"]),
     ] {
-        assert_eq!(three.found(query), expected, "{query}");
+        assert_eq!(fixture.found(query), expected, "{query}");
     }
     // Unsupported filters cause an error instead of other results.
     for query in [
@@ -213,7 +213,7 @@ fn sourcegraphs_queries_find_what_they_do_there() {
         "count:0 needle",
         "needle or ",
     ] {
-        let events = three.stream(&three.ann, query);
+        let events = fixture.stream(&fixture.ann, query);
         assert_eq!(matches(&events), Vec::<Value>::new(), "{query}");
         let alert = events.iter().find(|(name, _)| name == "alert");
         let says_why = alert.is_some_and(|(_, alert)| {
@@ -221,7 +221,8 @@ fn sourcegraphs_queries_find_what_they_do_there() {
         });
         assert!(says_why, "{query}: {events:?}");
     }
-    let shown = three.send(&signed("GET", "/.api/search/stream?q=needle&display=1", &three.ann));
+    let shown =
+        fixture.send(&signed("GET", "/.api/search/stream?q=needle&display=1", &fixture.ann));
     let events = events(&shown.text());
     assert_eq!(matches(&events).len(), 1, "{events:?}");
     let line =
@@ -243,17 +244,17 @@ fn gzip(text: &str) -> Vec<u8> {
 
 #[test]
 fn src_search_is_answered_in_graphql() {
-    let three = Three::start();
+    let fixture = Fixture::start();
     // The GraphQL query that `src search` sends, with fewer fields.
     let document = "fragment FileMatchFields on FileMatch { repository { name url } }
         query ($query: String!) { site { buildVersion } search(query: $query) { results { results { __typename } } } }";
     let ask = |document: &str, query: &str| {
         let body = json!({"query": document, "variables": {"query": query}}).to_string();
         let request = Request::new("POST", "/.api/graphql")
-            .header("Authorization", &format!("token {}", three.ann))
+            .header("Authorization", &format!("token {}", fixture.ann))
             .header("Content-Encoding", "gzip")
             .body("application/json", &gzip(&body));
-        let reply = three.send(&request);
+        let reply = fixture.send(&request);
         assert_eq!(reply.status, 200, "{}", reply.text());
         assert_hides(&reply.text());
         reply.json()
@@ -310,9 +311,9 @@ fn of_sourcebot(query: Q, repositories: &[&str]) -> SearchRequest {
 
 #[test]
 fn sourcebot_finds_what_its_token_may() {
-    let three = Three::start();
+    let fixture = Fixture::start();
     let runtime = Runtime::new().unwrap();
-    let url = three.guarded.server.url();
+    let url = fixture.guarded.server.url();
     let mut client = runtime.block_on(WebserverServiceClient::connect(url)).unwrap();
     let bearer =
         |token: &str| -> MetadataValue<Ascii> { format!("Bearer {token}").parse().unwrap() };
@@ -323,7 +324,8 @@ fn sourcebot_finds_what_its_token_may() {
             runtime.block_on(client.$method(request))
         }};
     }
-    let found = call!(search, &three.ann, of_sourcebot(text("needle"), &[])).unwrap().into_inner();
+    let found =
+        call!(search, &fixture.ann, of_sourcebot(text("needle"), &[])).unwrap().into_inner();
     assert_hides(&format!("{found:?}"));
     let stats = found.stats.unwrap();
     assert_eq!((stats.file_count, stats.match_count, found.files.len()), (2, 3, 2));
@@ -334,7 +336,7 @@ fn sourcebot_finds_what_its_token_may() {
     assert_eq!(rust.chunk_matches[0].symbol_info[0].sym, "needle");
 
     let one =
-        call!(search, &three.ann, of_sourcebot(text("needle"), &["owner/other", "owner/secret"]));
+        call!(search, &fixture.ann, of_sourcebot(text("needle"), &["owner/other", "owner/secret"]));
     assert_eq!(one.unwrap().into_inner().files.len(), 1);
     let all = call!(search, ADMINISTRATOR, of_sourcebot(text("needle"), &[])).unwrap().into_inner();
     assert_eq!(all.files.len(), 4);
@@ -343,36 +345,36 @@ fn sourcebot_finds_what_its_token_may() {
     let mut one = of_sourcebot(text("e"), &["owner/open"]);
     let opts = one.opts.as_mut().unwrap();
     (opts.max_match_display_count, opts.total_max_match_count) = (1, 2);
-    let cut = call!(search, &three.ann, one).unwrap().into_inner();
+    let cut = call!(search, &fixture.ann, one).unwrap().into_inner();
     assert_eq!((cut.files.len(), cut.files[0].chunk_matches[0].ranges.len()), (1, 1));
     assert!(cut.stats.unwrap().match_count > 1);
 
     let mut whole = of_sourcebot(text("thread"), &["owner/other"]);
     whole.opts.as_mut().unwrap().whole = true;
     let message = StreamSearchRequest { request: Some(whole) };
-    let mut stream = call!(stream_search, &three.ann, message).unwrap().into_inner();
+    let mut stream = call!(stream_search, &fixture.ann, message).unwrap().into_inner();
     let chunk = runtime.block_on(stream.message()).unwrap().unwrap().response_chunk.unwrap();
     assert_eq!(chunk.files[0].content, &b"def thread():\n    return needle\n"[..]);
     let end = runtime.block_on(stream.message()).unwrap().unwrap().response_chunk.unwrap();
     assert_eq!((end.files.len(), end.stats.unwrap().file_count), (0, 1));
     assert!(runtime.block_on(stream.message()).unwrap().is_none());
 
-    let listed = call!(list, &three.ann, ListRequest::default()).unwrap().into_inner();
+    let listed = call!(list, &fixture.ann, ListRequest::default()).unwrap().into_inner();
     assert_hides(&format!("{listed:?}"));
     assert_eq!((listed.repos.len(), listed.stats.unwrap().repos), (2, 2));
 
     let refused = SearchRequest { query: Some(Q::default()), opts: None };
     assert_eq!(
-        call!(search, &three.ann, refused).unwrap_err().code(),
+        call!(search, &fixture.ann, refused).unwrap_err().code(),
         tonic::Code::InvalidArgument
     );
     // Clients derive the gRPC status from the HTTP status.
     let nonsense = signed("POST", "/zoekt.webserver.v1.WebserverService/Search", "nonsense");
-    assert_eq!(three.send(&nonsense).status, 401);
+    assert_eq!(fixture.send(&nonsense).status, 401);
     let repositories = Type { child: Some(Box::new(text("thread"))), r#type: 3 };
     let repositories = Q { query: Some(Query::Type(Box::new(repositories))) };
     let all_of_them =
-        call!(search, &three.ann, of_sourcebot(repositories, &[])).unwrap().into_inner();
+        call!(search, &fixture.ann, of_sourcebot(repositories, &[])).unwrap().into_inner();
     assert_eq!(all_of_them.files.len(), 3, "every file of both");
 }
 
@@ -444,9 +446,9 @@ fn files_are_streamed_to_zoekts_clients_while_the_search_runs() {
 /// The requests are those of neogrok, zoekt-vscode and zoekt-mcp.
 #[test]
 fn zoekts_clients_find_and_read_what_their_caller_may() {
-    let three = Three::start();
+    let fixture = Fixture::start();
     let post = |path: &str, body: Value| {
-        let reply = three.send(&signed("POST", path, &three.ann).json(&body));
+        let reply = fixture.send(&signed("POST", path, &fixture.ann).json(&body));
         assert_eq!(reply.status, 200, "{}", reply.text());
         assert_hides(&reply.text());
         reply.json()
@@ -477,10 +479,10 @@ fn zoekts_clients_find_and_read_what_their_caller_may() {
 
     // zoekt-mcp reads a file.
     let read = |repository: &str, rest: &str| {
-        three.send(&signed(
+        fixture.send(&signed(
             "GET",
             &format!("/print?r=owner%2F{repository}&f=src%2Fa.rs{rest}"),
-            &three.ann,
+            &fixture.ann,
         ))
     };
     let raw = read("open", "&b=HEAD&format=raw");

@@ -118,11 +118,11 @@ fn configured(folder: &Path, arguments: &[&str]) -> Command {
 }
 
 #[test]
-fn a_flag_goes_before_the_environment_and_that_before_the_file() {
+fn flags_override_variables_which_override_the_file() {
     let host = ApiHost::start();
     for place in ["flag", "environment", "file"] {
         let list = json!({"files": [{"path": place, "reason": "r", "message": "m", "revisions": []}], "nextCursor": null});
-        host.tell(&format!("/{place}/api/v1/repos/x/not-indexed"), 200, "", list);
+        host.set_answer(&format!("/{place}/api/v1/repos/x/not-indexed"), 200, "", list);
     }
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("aeterna/client.toml");
@@ -168,7 +168,7 @@ fn commands_use_the_server_that_somebody_has_signed_in_to() {
         ("/api/v1/me", me),
         ("/api/v1/repos", json!({"repositories": [], "nextCursor": null})),
     ] {
-        host.tell(path, 200, "", answer);
+        host.set_answer(path, 200, "", answer);
     }
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("aeterna/client.toml");
@@ -221,7 +221,7 @@ fn commands_say_what_is_missing() {
     let unconfirmed = ["cluster", "recover", "--lost", "node-2", "--server"];
     let host = ApiHost::start();
     let plan = json!({"node": "node-1", "stays": [], "dryRun": true});
-    host.tell("/api/v1/cluster/recover", 200, "", plan);
+    host.set_answer("/api/v1/cluster/recover", 200, "", plan);
     let unconfirmed = run(aeterna(&unconfirmed).arg(host.url("")));
     assert_eq!(unconfirmed.stderr, "aeterna: no terminal to confirm on; add `--yes`\n");
 

@@ -135,7 +135,7 @@ fn searches_wait_until_fewer_run() {
 }
 
 #[test]
-fn too_many_searches_are_sent_away_and_the_rest_answered() {
+fn searches_beyond_the_queue_are_refused_and_the_rest_answered() {
     let replies = eight_at_once("search.queue_seconds=0");
     let (answered, refused): (Vec<_>, Vec<_>) =
         replies.into_iter().partition(|reply| reply.status == 200);
@@ -226,7 +226,7 @@ fn slow_client(server: &Server, path: &str) -> TcpStream {
 }
 
 #[test]
-fn a_client_that_does_not_read_is_let_go() {
+fn a_client_that_does_not_read_is_disconnected() {
     let git = long_repository();
     let server = Server::start_with(&ServerOptions::set(&["http.write_timeout_seconds=1"]));
     server.add(&git.url());
@@ -242,7 +242,7 @@ fn a_client_that_does_not_read_is_let_go() {
 }
 
 #[test]
-fn clients_that_read_slowly_keep_no_search_waiting_and_hold_little_together() {
+fn slow_readers_block_no_search_and_share_a_memory_limit() {
     let git = long_repository();
     let settings = [
         "search.concurrent_searches=1",

@@ -13,12 +13,12 @@ use crate::harness::{Ran, aeterna, run};
 type Objects = Arc<Mutex<BTreeMap<String, Vec<u8>>>>;
 
 /// A fake S3 server on which the last write wins. It accepts every signature.
-struct Careless {
+struct UnconditionalStore {
     address: SocketAddr,
     objects: Objects,
 }
 
-impl Careless {
+impl UnconditionalStore {
     fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
@@ -103,8 +103,8 @@ fn answer(mut stream: TcpStream, objects: &Objects) -> Option<()> {
 }
 
 #[test]
-fn a_store_on_which_the_last_writer_wins_is_refused_and_left_as_it_was() {
-    let (store, folder) = (Careless::start(), tempfile::tempdir().unwrap());
+fn a_store_without_conditional_writes_is_refused_and_left_unchanged() {
+    let (store, folder) = (UnconditionalStore::start(), tempfile::tempdir().unwrap());
     let is_refused = |ran: &Ran| {
         let names = ["the bucket code on http://127.0.0.1", "If-None-Match"];
         ran.code == 2 && names.iter().all(|name| ran.stderr.contains(name))

@@ -28,7 +28,7 @@ fn effective_values_have_their_sources_and_secrets_are_masked() {
 }
 
 #[test]
-fn what_is_shown_can_be_read_again() {
+fn the_printed_configuration_is_a_valid_file() {
     let shown = run(&mut aeterna(&["config", "show", "--set", "search.page_size=11"]));
     assert_eq!(shown.code, 0, "{shown:?}");
     let folder = tempfile::tempdir().unwrap();

@@ -20,7 +20,7 @@ pub const SECRETS: [&str; 4] =
 pub const PLAIN: &str = "git.allow_http=true";
 
 /// Runs a command and passes the secret on its standard input.
-fn tell(mut command: Command, secret: &str) -> Ran {
+fn run_with_secret(mut command: Command, secret: &str) -> Ran {
     let mut child = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -45,7 +45,7 @@ fn succeeded(ran: &Ran) -> &str {
 pub fn add_password(command: Command, secret: &str) -> Ran {
     let mut command = command;
     command.args(["--user", "bot", "--allow-http"]);
-    tell(command, &format!("{secret}\n"))
+    run_with_secret(command, &format!("{secret}\n"))
 }
 
 /// Returns the paths of the files that contain `private`.
@@ -89,7 +89,7 @@ fn a_private_repository_is_added_rotated_and_revoked() {
     let synced = server.cli(&["repo", "sync", &url, "--wait"]);
     assert_ne!(synced.code, 0);
     assert_eq!(found(&server), ["plan.txt"], "what was indexed stays");
-    let rotated = tell(server.command(&["credential", "rotate", &name]), SECRETS[1]);
+    let rotated = run_with_secret(server.command(&["credential", "rotate", &name]), SECRETS[1]);
     assert!(succeeded(&rotated).contains("fetched again"), "{rotated:?}");
     succeeded(&server.cli(&["repo", "add", &url, "--wait"]));
     assert_eq!(found(&server).len(), 2);
@@ -272,7 +272,7 @@ fn every_node_has_the_credential_of_a_repository_whose_owner_was_killed() {
     succeeded(&added);
     let url = host.url("app/.git");
     succeeded(&cluster.cli(1, &["repo", "add", &url, "--wait"]));
-    cluster.at_rest(1);
+    cluster.wait_for_backups(1);
     let owner = cluster.owner_of(0, "local/app");
     let other = (owner + 1) % 3;
     cluster.kill(owner);

@@ -138,7 +138,7 @@ fn every_panel_shows_something() {
 }
 
 #[test]
-fn alerts_fire_for_what_they_are_for_and_say_what_to_do() {
+fn alerts_fire_on_their_conditions_and_have_advice() {
     let tested = Command::new(program("promtool"))
         .args(["test", "rules"])
         .arg(deploy("alerts/aeterna_test.yaml"))

@@ -1,12 +1,12 @@
 //! Tests of log messages about PostgreSQL databases.
 
-use crate::harness::{Database, POSTGRES, Server, ServerOptions, Way, server};
+use crate::harness::{Database, POSTGRES, Server, ServerOptions, TcpProxy, server};
 
 #[test]
-fn indexes_of_another_collation_version_are_named_with_their_cure() {
+fn a_changed_collation_version_logs_advice_to_reindex() {
     let [.., address, _] = server(POSTGRES);
-    let (database, way) = (Database::new(), Way::to(address.parse().unwrap()));
-    let setting = format!("database_url={}", database.behind(&way));
+    let (database, proxy) = (Database::new(), TcpProxy::to(address.parse().unwrap()));
+    let setting = format!("database_url={}", database.behind(&proxy));
     let options = ServerOptions::set(&[&setting]);
     let mut same = Server::start_with(&options);
     assert_eq!(same.stop(), 0);

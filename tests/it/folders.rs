@@ -138,7 +138,7 @@ fn a_second_cluster_in_the_same_folder_leaves_the_first_alone() {
 }
 
 #[test]
-fn a_data_folder_may_have_the_signs_of_urls_in_its_name() {
+fn a_data_folder_name_may_contain_url_syntax() {
     let (folder, git) = (tempfile::tempdir().unwrap(), text());
     let data = folder.path().join("a%20b?c#d");
     fs::create_dir(&data).unwrap();

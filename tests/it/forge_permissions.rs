@@ -11,27 +11,27 @@ use crate::harness::{Server, ServerOptions};
 const PRIVATE: &str = "git.allow_private_addresses=true";
 
 /// A server with sign-in, and a forge whose repositories only Ann may read.
-struct People {
+struct Fixture {
     forge: Forge,
     guarded: Guarded,
     ann: String,
     bob: String,
 }
 
-impl People {
+impl Fixture {
     fn start(settings: &[&str]) -> Self {
         let forge = Forge::start();
         let guarded = Guarded::start_with(&[&[PLAIN, PRIVATE], settings].concat());
         forge.add_credential(&guarded.server, ADMINISTRATOR);
         let [ann, bob] = ["ann", "bob"].map(|name| guarded.token("default", name, "lead"));
-        let people = Self { forge, guarded, ann, bob };
-        people.shown_to_ann("acme/app");
-        people
+        let fixture = Self { forge, guarded, ann, bob };
+        fixture.shown_to_ann("acme/app");
+        fixture
     }
 
     fn shown_to_ann(&self, name: &str) {
         let path = format!("/api/v1/repos/{name}/collaborators");
-        self.forge.host.tell(&path, Some(json!([{"login": "ann"}])));
+        self.forge.host.set_answer(&path, Some(json!([{"login": "ann"}])));
     }
 
     /// Returns a repository with a separate clone URL.
@@ -70,128 +70,128 @@ impl People {
 
 #[test]
 fn an_option_that_is_not_named_keeps_its_value() {
-    let people = People::start(&[]);
-    people.forge.has(&[people.repository(1, "acme/app")]);
-    people.connect(&["--permissions", "forge", "--exclude", "old-*", "--max-size", "9"]);
-    soon("Ann finds it", || people.found(&people.ann) == ["acme/app"]);
+    let fixture = Fixture::start(&[]);
+    fixture.forge.has(&[fixture.repository(1, "acme/app")]);
+    fixture.connect(&["--permissions", "forge", "--exclude", "old-*", "--max-size", "9"]);
+    soon("Ann finds it", || fixture.found(&fixture.ann) == ["acme/app"]);
 
-    let shown = people.connect(&["--no-forks"]);
+    let shown = fixture.connect(&["--no-forks"]);
     assert!(shown.contains("those of the forge"), "{shown}");
     let filter = json!({"exclude": ["old-*"], "noForks": true, "maxMegabytes": 9});
-    assert_eq!(people.shown()["filter"], filter);
+    assert_eq!(fixture.shown()["filter"], filter);
     // Commands of the last release always send `policies`.
-    let url = people.forge.url();
+    let url = fixture.forge.url();
     let body = json!({"url": url, "filter": {"issues": true}, "permissions": "policies"});
     let request = signed("POST", "/api/v1/connections", ADMINISTRATOR);
     let request = request.body("application/json", body.to_string().as_bytes());
-    let reply = request.send(people.guarded.server.address).json();
+    let reply = request.send(fixture.guarded.server.address).json();
     assert_eq!(reply["permissions"], "forge");
     assert_eq!(reply["filter"]["noForks"], true);
-    people.sync();
-    assert_eq!(people.found(&people.ann), ["acme/app"]);
-    assert!(people.found(&people.bob).is_empty());
+    fixture.sync();
+    assert_eq!(fixture.found(&fixture.ann), ["acme/app"]);
+    assert!(fixture.found(&fixture.bob).is_empty());
 
-    people.connect(&["--no-forks=false", "--issues=false", "--exclude", "", "--max-size", "0"]);
-    assert_eq!(people.shown()["filter"], json!({}));
-    assert!(people.found(&people.bob).is_empty());
-    people.connect(&["--permissions", "policies"]);
-    soon("Bob finds it", || people.found(&people.bob) == ["acme/app"]);
+    fixture.connect(&["--no-forks=false", "--issues=false", "--exclude", "", "--max-size", "0"]);
+    assert_eq!(fixture.shown()["filter"], json!({}));
+    assert!(fixture.found(&fixture.bob).is_empty());
+    fixture.connect(&["--permissions", "policies"]);
+    soon("Bob finds it", || fixture.found(&fixture.bob) == ["acme/app"]);
 }
 
 #[test]
 fn a_private_repository_is_hidden_whatever_leads_to_it() {
-    let people = People::start(&[]);
-    let [app, other] = [people.repository(1, "acme/app"), people.repository(9, "acme/other")];
-    people.shown_to_ann("acme/other");
-    people.forge.has(&[app.clone(), other.clone()]);
-    people.connect(&["--permissions", "forge"]);
+    let fixture = Fixture::start(&[]);
+    let [app, other] = [fixture.repository(1, "acme/app"), fixture.repository(9, "acme/other")];
+    fixture.shown_to_ann("acme/other");
+    fixture.forge.has(&[app.clone(), other.clone()]);
+    fixture.connect(&["--permissions", "forge"]);
     // Forges ignore case in names.
-    let root = people.forge.git.path().parent().unwrap().to_owned();
+    let root = fixture.forge.git.path().parent().unwrap().to_owned();
     std::os::unix::fs::symlink(root.join("acme"), root.join("Acme")).unwrap();
-    let again = people.forge.host.url("Acme/app.git");
-    succeeded(&people.guarded.cli(&people.bob, &["repo", "add", &again, "--name", "copy/app"]));
+    let again = fixture.forge.host.url("Acme/app.git");
+    succeeded(&fixture.guarded.cli(&fixture.bob, &["repo", "add", &again, "--name", "copy/app"]));
     let all = ["acme/app", "acme/other", "copy/app"];
-    soon("Ann finds both", || people.found(&people.ann) == all);
-    assert!(people.found(&people.bob).is_empty());
+    soon("Ann finds both", || fixture.found(&fixture.ann) == all);
+    assert!(fixture.found(&fixture.bob).is_empty());
     // A second connection that does not read permissions must not make the repositories public.
-    let whole = people.forge.host.url("");
-    succeeded(&people.guarded.cli(ADMINISTRATOR, &["connect", &whole, "--wait"]));
-    assert!(people.found(&people.bob).is_empty());
-    succeeded(&people.guarded.cli(ADMINISTRATOR, &["connect", "rm", &whole]));
+    let whole = fixture.forge.host.url("");
+    succeeded(&fixture.guarded.cli(ADMINISTRATOR, &["connect", &whole, "--wait"]));
+    assert!(fixture.found(&fixture.bob).is_empty());
+    succeeded(&fixture.guarded.cli(ADMINISTRATOR, &["connect", "rm", &whole]));
 
     // The repository is deleted, and another one is created under its name.
-    people.forge.host.tell("/api/v1/repositories/1", None);
-    people.forge.has(&[people.repository(2, "acme/app"), other.clone()]);
-    people.sync();
-    soon("Ann finds the new one", || people.found(&people.ann) == all);
-    assert!(people.found(&people.bob).is_empty());
-    people.forge.host.tell("/api/v1/repositories/2", None);
-    people.forge.has(std::slice::from_ref(&other));
-    people.sync();
+    fixture.forge.host.set_answer("/api/v1/repositories/1", None);
+    fixture.forge.has(&[fixture.repository(2, "acme/app"), other.clone()]);
+    fixture.sync();
+    soon("Ann finds the new one", || fixture.found(&fixture.ann) == all);
+    assert!(fixture.found(&fixture.bob).is_empty());
+    fixture.forge.host.set_answer("/api/v1/repositories/2", None);
+    fixture.forge.has(std::slice::from_ref(&other));
+    fixture.sync();
     // The copy was added by hand, and stays.
-    soon("it is gone", || people.found(ADMINISTRATOR) == ["acme/other", "copy/app"]);
-    soon("nobody finds the copy", || people.found(&people.ann) == ["acme/other"]);
-    assert!(people.found(&people.bob).is_empty());
+    soon("it is gone", || fixture.found(ADMINISTRATOR) == ["acme/other", "copy/app"]);
+    soon("nobody finds the copy", || fixture.found(&fixture.ann) == ["acme/other"]);
+    assert!(fixture.found(&fixture.bob).is_empty());
 
-    let mut public = people.repository(3, "acme/app");
+    let mut public = fixture.repository(3, "acme/app");
     public["private"] = json!(false);
-    people.forge.has(&[public, other]);
-    people.sync();
-    soon("everyone finds it", || people.found(&people.bob) == ["acme/app", "copy/app"]);
+    fixture.forge.has(&[public, other]);
+    fixture.sync();
+    soon("everyone finds it", || fixture.found(&fixture.bob) == ["acme/app", "copy/app"]);
 }
 
 #[test]
 fn missing_permissions_of_one_repository_affect_no_other() {
-    let people = People::start(&[]);
-    let mut plans = people.repository(1, "acme/plans");
+    let fixture = Fixture::start(&[]);
+    let mut plans = fixture.repository(1, "acme/plans");
     plans["private"] = json!(false);
-    people.forge.has(&[plans.clone()]);
-    people.connect(&["--permissions", "forge"]);
-    soon("Bob finds it", || people.found(&people.bob) == ["acme/plans"]);
+    fixture.forge.has(&[plans.clone()]);
+    fixture.connect(&["--permissions", "forge"]);
+    soon("Bob finds it", || fixture.found(&fixture.bob) == ["acme/plans"]);
 
     plans["private"] = json!(true);
-    people.shown_to_ann("acme/plans");
-    people.forge.has(&[people.repository(2, "acme/vendor"), plans]);
-    people.forge.host.refuse("/api/v1/repos/acme/vendor/collaborators", "403 Forbidden");
-    people.sync();
-    soon("Ann alone finds it", || people.found(&people.bob).is_empty());
-    assert_eq!(people.found(&people.ann), ["acme/plans"]);
-    let shown = people.shown();
+    fixture.shown_to_ann("acme/plans");
+    fixture.forge.has(&[fixture.repository(2, "acme/vendor"), plans]);
+    fixture.forge.host.refuse("/api/v1/repos/acme/vendor/collaborators", "403 Forbidden");
+    fixture.sync();
+    soon("Ann alone finds it", || fixture.found(&fixture.bob).is_empty());
+    assert_eq!(fixture.found(&fixture.ann), ["acme/plans"]);
+    let shown = fixture.shown();
     assert_eq!((&shown["untold"], &shown["lastError"]), (&json!(1), &Value::Null), "{shown}");
     assert_eq!(shown["errors"][0]["name"], "acme/vendor");
 
     // The list omits the repository, and the forge refuses to return it.
-    people.forge.host.refuse("/api/v1/repositories/1", "451 Unavailable For Legal Reasons");
-    people.shown_to_ann("acme/new");
-    people.forge.has(&[people.repository(3, "acme/new")]);
-    people.sync();
-    soon("the new one is found", || people.found(&people.ann) == ["acme/new"]);
+    fixture.forge.host.refuse("/api/v1/repositories/1", "451 Unavailable For Legal Reasons");
+    fixture.shown_to_ann("acme/new");
+    fixture.forge.has(&[fixture.repository(3, "acme/new")]);
+    fixture.sync();
+    soon("the new one is found", || fixture.found(&fixture.ann) == ["acme/new"]);
 }
 
 #[test]
 fn private_repositories_are_hidden_when_the_forge_stops_reporting_their_readers() {
-    let people = People::start(&["forges.interval_seconds=1"]);
-    people.forge.has(&[people.repository(1, "acme/app")]);
-    people.connect(&["--permissions", "forge"]);
-    soon("Ann finds it", || people.found(&people.ann) == ["acme/app"]);
-    people.forge.host.change_account("another");
-    soon("nobody finds it", || people.found(&people.ann).is_empty());
-    assert_eq!(people.found(ADMINISTRATOR), ["acme/app"]);
-    let listed = people.guarded.cli(ADMINISTRATOR, &["connect", "list"]);
+    let fixture = Fixture::start(&["forges.interval_seconds=1"]);
+    fixture.forge.has(&[fixture.repository(1, "acme/app")]);
+    fixture.connect(&["--permissions", "forge"]);
+    soon("Ann finds it", || fixture.found(&fixture.ann) == ["acme/app"]);
+    fixture.forge.host.change_account("another");
+    soon("nobody finds it", || fixture.found(&fixture.ann).is_empty());
+    assert_eq!(fixture.found(ADMINISTRATOR), ["acme/app"]);
+    let listed = fixture.guarded.cli(ADMINISTRATOR, &["connect", "list"]);
     assert!(succeeded(&listed).contains("private repositories are hidden"), "{listed:?}");
-    assert!(people.guarded.server.log().contains("private repositories are hidden"));
-    people.forge.host.change_account(crate::credentials::FIRST);
-    people.sync();
-    soon("Ann finds it again", || people.found(&people.ann) == ["acme/app"]);
+    assert!(fixture.guarded.server.log().contains("private repositories are hidden"));
+    fixture.forge.host.change_account(crate::credentials::FIRST);
+    fixture.sync();
+    soon("Ann finds it again", || fixture.found(&fixture.ann) == ["acme/app"]);
 }
 
 #[test]
 fn a_notice_explains_the_default_permissions_of_private_repositories() {
-    let people = People::start(&[]);
-    people.forge.has(&[people.repository(1, "acme/app")]);
+    let fixture = Fixture::start(&[]);
+    fixture.forge.has(&[fixture.repository(1, "acme/app")]);
     let connect = |options: &[&str]| {
-        let url = people.forge.url();
-        people.guarded.cli(ADMINISTRATOR, &[&["connect", &url], options].concat())
+        let url = fixture.forge.url();
+        fixture.guarded.cli(ADMINISTRATOR, &[&["connect", &url], options].concat())
     };
     let stderr = connect(&[]).stderr;
     assert!(
@@ -229,27 +229,27 @@ fn a_repository_that_was_there_before_its_connection_is_fetched() {
 
 #[test]
 fn repositories_stay_when_a_credential_sees_fewer() {
-    let people = People::start(&[]);
-    let all = [1, 2, 3, 4].map(|id| people.repository(id, &format!("acme/r{id}")));
-    people.forge.has(&all);
-    people.connect(&[]);
-    let names = || people.found(ADMINISTRATOR);
+    let fixture = Fixture::start(&[]);
+    let all = [1, 2, 3, 4].map(|id| fixture.repository(id, &format!("acme/r{id}")));
+    fixture.forge.has(&all);
+    fixture.connect(&[]);
+    let names = || fixture.found(ADMINISTRATOR);
     soon("all are found", || names().len() == 4);
     for id in 1..=3 {
-        people.forge.host.tell(&format!("/api/v1/repositories/{id}"), None);
+        fixture.forge.host.set_answer(&format!("/api/v1/repositories/{id}"), None);
     }
-    people.forge.has(&all[3..]);
-    people.sync();
-    let shown = people.shown();
+    fixture.forge.has(&all[3..]);
+    fixture.sync();
+    let shown = fixture.shown();
     assert_eq!((&shown["untold"], &shown["repositories"]), (&json!(3), &json!(4)), "{shown}");
     assert!(shown["errors"][0]["error"].as_str().unwrap().contains("credential"), "{shown}");
     assert_eq!(names().len(), 4);
     // The credential can see the repositories again, and one was deleted.
-    people.forge.has(&all[1..]);
-    people.sync();
-    assert_eq!(people.shown()["untold"], 1);
-    people.forge.host.tell("/api/v1/repositories/4", None);
-    people.forge.has(&all[1..3]);
-    people.sync();
+    fixture.forge.has(&all[1..]);
+    fixture.sync();
+    assert_eq!(fixture.shown()["untold"], 1);
+    fixture.forge.host.set_answer("/api/v1/repositories/4", None);
+    fixture.forge.has(&all[1..3]);
+    fixture.sync();
     soon("it is gone", || names() == ["acme/r1", "acme/r2", "acme/r3"]);
 }

@@ -14,7 +14,7 @@ fn repositories_of_a_page_are_added_whatever_the_next_page_is() {
     let server = Server::start_with(&ServerOptions::set(&[PLAIN]));
     forge.add_credential(&server, "");
     forge.has(&[forge.repository(1, "acme/app")]);
-    forge.host.tell(&format!("{LIST}?page=2"), Some(json!("no list")));
+    forge.host.set_answer(&format!("{LIST}?page=2"), Some(json!("no list")));
     succeeded(&server.cli(&["connect", &forge.url()]));
     soon("it is found", || server.paths("plan") == ["acme/app:plan.txt"]);
     let listed = server.cli(&["connect", "list"]);
@@ -32,10 +32,10 @@ fn new_and_deleted_repositories_are_seen_by_webhook_without_the_list() {
     let notify = || hook.send(&server, "repository", r#"{"repository":{"id":2}}"#).status;
 
     forge.has(&[forge.repository(2, "acme/new")]);
-    forge.host.tell(LIST, Some(json!("no list")));
+    forge.host.set_answer(LIST, Some(json!("no list")));
     assert_eq!(notify(), 202);
     soon("the new one is found", || server.paths("plan") == ["acme/new:plan.txt"]);
-    forge.host.tell("/api/v1/repositories/2", None);
+    forge.host.set_answer("/api/v1/repositories/2", None);
     assert_eq!(notify(), 202);
     soon("it is gone", || server.paths("plan").is_empty());
 }
@@ -58,7 +58,7 @@ fn a_round_without_changes_writes_nothing_of_repositories() {
         let mut empty = forge.repository(page, &format!("acme/empty{page}"));
         empty["empty"] = json!(true);
         let list = json!({"ok": true, "data": [empty]});
-        forge.host.tell(&format!("{LIST}?page={page}"), Some(list));
+        forge.host.set_answer(&format!("{LIST}?page={page}"), Some(list));
     }
     succeeded(&server.cli(&["connect", &forge.url(), "--wait"]));
     soon("it is found", || !server.paths("plan").is_empty());

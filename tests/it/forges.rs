@@ -23,7 +23,7 @@ impl Forge {
     pub(crate) fn start() -> Self {
         let git = Git::with_files("app", &[("plan.txt", b"a private plan\n")]);
         let host = GitHost::start(git.path().parent().unwrap().to_owned(), FIRST);
-        host.tell("/api/v1/users/acme", Some(json!({"id": 7, "login": "acme"})));
+        host.set_answer("/api/v1/users/acme", Some(json!({"id": 7, "login": "acme"})));
         Self { git, host }
     }
 
@@ -40,9 +40,9 @@ impl Forge {
     /// Sets the repositories that the forge returns, in lists and one by one.
     pub(crate) fn has(&self, all: &[Value]) {
         let list = json!({"ok": true, "data": all});
-        self.host.tell("/api/v1/repos/search", Some(list));
+        self.host.set_answer("/api/v1/repos/search", Some(list));
         for one in all {
-            self.host.tell(&format!("/api/v1/repositories/{}", one["id"]), Some(one.clone()));
+            self.host.set_answer(&format!("/api/v1/repositories/{}", one["id"]), Some(one.clone()));
         }
     }
 
@@ -116,10 +116,10 @@ fn repositories_come_change_and_go_with_their_forge() {
     sync();
     soon("it has its new name", || server.paths("plan") == ["acme/shop:plan.txt"]);
     // A repository that is missing in a list may still exist.
-    forge.host.tell("/api/v1/repos/search", Some(json!({"ok": true, "data": []})));
+    forge.host.set_answer("/api/v1/repos/search", Some(json!({"ok": true, "data": []})));
     sync();
     assert_eq!(server.paths("plan"), ["acme/shop:plan.txt"]);
-    forge.host.tell("/api/v1/repositories/1", None);
+    forge.host.set_answer("/api/v1/repositories/1", None);
     sync();
     soon("it is gone", || server.paths("plan").is_empty());
 
@@ -137,9 +137,9 @@ fn a_forge_below_a_path_of_its_server_is_found_there() {
     forge.add_credential(&server, "");
     let has = |name| {
         let list = json!({"ok": true, "data": [forge.repository(1, name)]});
-        forge.host.tell("/code/api/v1/repos/search", Some(list));
+        forge.host.set_answer("/code/api/v1/repos/search", Some(list));
     };
-    forge.host.tell("/code/api/v1/users/acme", Some(json!({"id": 7, "login": "acme"})));
+    forge.host.set_answer("/code/api/v1/users/acme", Some(json!({"id": 7, "login": "acme"})));
     has("acme/app");
     let url = forge.host.url("code/acme");
     succeeded(&server.cli(&["connect", &url, "--wait"]));
@@ -158,9 +158,9 @@ fn a_forge_is_found_behind_a_proxy_that_has_no_server_at_its_root() {
     let server = Server::start_with(&ServerOptions::set(&[PLAIN]));
     forge.add_credential(&server, "");
     forge.host.fail_below("/api/");
-    forge.host.tell("/code/api/v1/users/acme", Some(json!({"id": 7, "login": "acme"})));
+    forge.host.set_answer("/code/api/v1/users/acme", Some(json!({"id": 7, "login": "acme"})));
     let list = json!({"ok": true, "data": [forge.repository(1, "acme/app")]});
-    forge.host.tell("/code/api/v1/repos/search", Some(list));
+    forge.host.set_answer("/code/api/v1/repos/search", Some(list));
     let connected = server.cli(&["connect", &forge.host.url("code/acme"), "--wait"]);
     assert!(succeeded(&connected).contains("1 of 1 added"), "{connected:?}");
     let refused = server.cli(&["connect", &forge.url()]);
@@ -205,7 +205,7 @@ fn a_push_is_fetched_after_a_webhook_with_the_secret() {
 }
 
 #[test]
-fn issues_are_found_by_their_words_and_by_what_is_known_of_them() {
+fn issues_are_found_by_text_and_metadata() {
     let forge = Forge::start();
     let server = Server::start_with(&ServerOptions::set(&[PLAIN]));
     forge.add_credential(&server, "");
@@ -220,19 +220,19 @@ fn issues_are_found_by_their_words_and_by_what_is_known_of_them() {
         issue
     };
     let list = "/api/v1/repos/acme/app/issues";
-    let tell = |all: &[Value]| {
-        forge.host.tell(list, Some(json!(all)));
+    let set_issues = |all: &[Value]| {
+        forge.host.set_answer(list, Some(json!(all)));
         for one in all {
-            forge.host.tell(&format!("{list}/{}", one["number"]), Some(one.clone()));
+            forge.host.set_answer(&format!("{list}/{}", one["number"]), Some(one.clone()));
         }
     };
     let (first, pull) = (
         issue(7, "Panic; in the parser", json!({"comments": 1})),
         issue(8, "Fix the panic", json!({"state": "closed", "pull_request": {"merged": true}})),
     );
-    tell(&[pull.clone(), first.clone()]);
+    set_issues(&[pull.clone(), first.clone()]);
     let comment = json!({"body": "Here, too.", "created_at": "2026-02-02T03:04:05Z", "user": {"login": "eve"}});
-    forge.host.tell(&format!("{list}/7/comments"), Some(json!([comment])));
+    forge.host.set_answer(&format!("{list}/7/comments"), Some(json!([comment])));
     // The option also works for a forge that is already connected.
     succeeded(&server.cli(&["connect", &forge.url(), "--wait"]));
     assert!(server.paths("type:issue panic").is_empty());
@@ -260,17 +260,17 @@ fn issues_are_found_by_their_words_and_by_what_is_known_of_them() {
     // The forge's lists do not show edited comments, so only a webhook reports them.
     let hook = Hook::of(&server, &forge);
     // The number of issues stays the same.
-    forge.host.tell(list, Some(json!([pull, pull])));
+    forge.host.set_answer(list, Some(json!([pull, pull])));
     let comment = json!({"body": "Not here.", "created_at": "2026-02-02T03:04:05Z", "user": {"login": "eve"}});
-    forge.host.tell(&format!("{list}/7/comments"), Some(json!([comment])));
+    forge.host.set_answer(&format!("{list}/7/comments"), Some(json!([comment])));
     let body = r#"{"action":"edited","issue":{"number":7},"repository":{"id":1}}"#;
     assert_eq!(hook.send(&server, "issue_comment", body).status, 202);
     soon("the new text is found", || server.paths("type:issue \"not here\"").len() == 1);
     assert!(server.paths("type:issue \"here, too\"").is_empty());
 
     // The issue is deleted, and another one is created.
-    forge.host.tell(&format!("{list}/7"), None);
-    tell(&[issue(9, "Another panic", json!({"updated_at": "2099-01-01T00:00:00Z"})), pull]);
+    forge.host.set_answer(&format!("{list}/7"), None);
+    set_issues(&[issue(9, "Another panic", json!({"updated_at": "2099-01-01T00:00:00Z"})), pull]);
     let reply = hook.send(&server, "issues", r#"{"action":"opened","repository":{"id":1}}"#);
     assert_eq!(reply.status, 202);
     soon("the new one is found", || server.paths("type:issue panic") == ["acme/app:issues/9"]);
@@ -316,7 +316,7 @@ fn only_those_to_whom_the_forge_shows_a_repository_find_it() {
     forge.add_credential(&guarded.server, ADMINISTRATOR);
     let shown_to = |name: &str| {
         let path = "/api/v1/repos/acme/app/collaborators";
-        forge.host.tell(path, Some(json!([{"login": name}])));
+        forge.host.set_answer(path, Some(json!([{"login": name}])));
     };
     shown_to("Ann");
     forge.has(&[forge.repository(1, "acme/app")]);

@@ -29,9 +29,9 @@ pub fn connected(api: &ApiHost) -> (Forge, Server) {
         "pushed_at": "2026-01-01T00:00:00Z",
     });
     let organisation = json!({"login": "acme", "type": "Organization"});
-    api.tell("/api/v3/users/acme", 200, "", organisation);
-    api.tell("/api/v3/orgs/acme/repos", 200, "", json!([repository]));
-    api.tell("/api/v3/repositories/1", 200, "", repository);
+    api.set_answer("/api/v3/users/acme", 200, "", organisation);
+    api.set_answer("/api/v3/orgs/acme/repos", 200, "", json!([repository]));
+    api.set_answer("/api/v3/repositories/1", 200, "", repository);
     let connect = ["connect", &api.url("acme"), "--kind", "github", "--issues", "--wait"];
     succeeded(&server.cli(&connect));
     (git, server)
@@ -54,9 +54,14 @@ pub fn send_webhook(server: &Server, api: &ApiHost, body: &str) {
 fn issues_of_a_long_list_come_and_go() {
     let api = ApiHost::start();
     // The pages do not contain the total, and requests with page numbers are refused.
-    api.tell(ISSUES, 200, NEXT, json!([issue(9, "Panic in the parser")]));
-    api.tell(&format!("{ISSUES}?after=Y3Vyc29y"), 200, "", json!([issue(2, "Panic at the start")]));
-    api.tell(&format!("{ISSUES}?state=all&per_page=100&page=2"), 422, "", json!({}));
+    api.set_answer(ISSUES, 200, NEXT, json!([issue(9, "Panic in the parser")]));
+    api.set_answer(
+        &format!("{ISSUES}?after=Y3Vyc29y"),
+        200,
+        "",
+        json!([issue(2, "Panic at the start")]),
+    );
+    api.set_answer(&format!("{ISSUES}?state=all&per_page=100&page=2"), 422, "", json!({}));
     let (_git, server) = connected(&api);
     let found = || {
         let mut found = server.paths("type:issue panic");
@@ -66,8 +71,8 @@ fn issues_of_a_long_list_come_and_go() {
     soon("both are found", || found() == ["acme/app:issues/2", "acme/app:issues/9"]);
 
     // One issue is deleted, and GitHub sends a message about another one.
-    api.tell(&format!("{ISSUES}?after=Y3Vyc29y"), 200, "", json!([]));
-    api.tell(&format!("{ISSUES}/2"), 410, "", json!({"message": "This issue was deleted"}));
+    api.set_answer(&format!("{ISSUES}?after=Y3Vyc29y"), 200, "", json!([]));
+    api.set_answer(&format!("{ISSUES}/2"), 410, "", json!({"message": "This issue was deleted"}));
     send_webhook(&server, &api, r#"{"action":"opened","repository":{"id":1}}"#);
     soon("the deleted one is gone", || found() == ["acme/app:issues/9"]);
 }
@@ -75,12 +80,17 @@ fn issues_of_a_long_list_come_and_go() {
 #[test]
 fn a_transferred_issue_is_removed_after_its_webhook() {
     let api = ApiHost::start();
-    api.tell(ISSUES, 200, "", json!([issue(9, "Panic in the parser"), issue(8, "Another panic")]));
+    api.set_answer(
+        ISSUES,
+        200,
+        "",
+        json!([issue(9, "Panic in the parser"), issue(8, "Another panic")]),
+    );
     let (_git, server) = connected(&api);
     soon("both are found", || server.paths("type:issue panic").len() == 2);
-    api.tell(ISSUES, 200, "", json!([issue(8, "Another panic")]));
+    api.set_answer(ISSUES, 200, "", json!([issue(8, "Another panic")]));
     let moved = "Location: https://api.github.com/repositories/7/issues/1";
-    api.tell(&format!("{ISSUES}/9"), 301, moved, json!({"message": "Moved Permanently"}));
+    api.set_answer(&format!("{ISSUES}/9"), 301, moved, json!({"message": "Moved Permanently"}));
     send_webhook(
         &server,
         &api,

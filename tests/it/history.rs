@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use self::generated::{WORDS, repository};
 use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::concurrency::wait_until;
-use crate::harness::{Cluster, Git, Reply, Server, ServerOptions, escape, substance};
+use crate::harness::{Cluster, Git, Reply, Server, ServerOptions, comparable_answer, escape};
 
 fn answer(reply: &Reply) -> Value {
     assert_eq!(reply.status, 200, "{}", reply.text());
@@ -390,7 +390,7 @@ fn the_history_of_a_hidden_repository_stays_hidden() {
         ["type:diff needle", "type:diff qzxvv", "type:commit first", "type:commit select:repo"];
     let answers = || {
         queries.map(|query| {
-            let mut answer = substance(&when_read(|| search(&ann, query)));
+            let mut answer = comparable_answer(&when_read(|| search(&ann, query)));
             answer["explain"]["steps"].take();
             answer
         })

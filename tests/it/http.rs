@@ -431,7 +431,7 @@ fn files_are_found_by_who_changed_them_last_and_when() {
 }
 
 #[test]
-fn a_command_that_asks_for_all_prints_all_however_many_an_answer_has() {
+fn a_command_prints_all_results_beyond_the_limit_of_a_response() {
     let names: Vec<String> = (0..25).map(|number| format!("f{number}.txt")).collect();
     let files: Vec<_> = names.iter().map(|name| (name.as_str(), &b"needle\n"[..])).collect();
     let git = Git::with_files("many", &files);
@@ -443,7 +443,7 @@ fn a_command_that_asks_for_all_prints_all_however_many_an_answer_has() {
 }
 
 #[test]
-fn a_brace_that_repeats_nothing_is_a_brace() {
+fn a_brace_that_is_no_repetition_is_literal() {
     let git = Git::with_files("braces", &[("a.js", b"if (ready) { start(); }\n'\\u{1F600}'\n")]);
     let server = Server::start();
     server.add_whole(&git.url());

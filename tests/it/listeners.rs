@@ -12,8 +12,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::harness::{
-    Reply, Request, Server, ServerOptions, Way, aeterna, free_address, request_without_end, run,
-    send_signal,
+    Reply, Request, Server, ServerOptions, TcpProxy, aeterna, free_address, request_without_end,
+    run, send_signal,
 };
 
 const SOON: Duration = Duration::from_secs(60);
@@ -262,9 +262,9 @@ fn probes_and_metrics_have_a_listener_that_names_nobody_and_serves_nothing_else(
 }
 
 #[test]
-fn a_node_that_waits_for_its_database_is_watched() {
+fn probes_work_while_a_node_waits_for_its_database() {
     // A database that closes all connections, and a gossip address that belongs to this test.
-    let database = Way::to(free_address());
+    let database = TcpProxy::to(free_address());
     database.cut();
     let seed = UdpSocket::bind("127.0.0.1:0").unwrap();
     let mut node = Node::start(&[
@@ -293,7 +293,7 @@ fn a_node_that_waits_for_its_database_is_watched() {
 }
 
 #[test]
-fn a_node_that_stops_is_watched_until_its_last_answer() {
+fn probes_work_until_a_stopping_node_has_answered() {
     let (mut server, operations) = watched();
     let waiting = request_without_end(server.address, "/api/v1/search");
     server.signal("-TERM");

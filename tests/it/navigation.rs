@@ -80,7 +80,7 @@ fn places(reply: &Reply) -> Vec<String> {
 }
 
 #[test]
-fn names_lead_to_what_they_mean() {
+fn names_resolve_to_their_definitions() {
     let (shop, library, server) = (shop(), library(), Server::start());
     let first = shop.git(&["rev-parse", "HEAD"]);
     shop.write("README", b"Total\n");

@@ -3,23 +3,25 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use crate::harness::{Database, Git, POSTGRES, Server, ServerOptions, Way, aeterna, run, server};
+use crate::harness::{
+    Database, Git, POSTGRES, Server, ServerOptions, TcpProxy, aeterna, run, server,
+};
 
 /// Shorter than the time after which an unresponsive server counts as gone.
 const AT_ONCE: Duration = Duration::from_secs(15);
 
 struct Shared {
     _database: Database,
-    _way: Way,
+    _proxy: TcpProxy,
     options: ServerOptions,
 }
 
 impl Shared {
     fn new() -> Self {
         let [.., address, _] = server(POSTGRES);
-        let (database, way) = (Database::new(), Way::to(address.parse().unwrap()));
-        let setting = format!("database_url={}", database.behind(&way));
-        Self { options: ServerOptions::set(&[&setting]), _database: database, _way: way }
+        let (database, proxy) = (Database::new(), TcpProxy::to(address.parse().unwrap()));
+        let setting = format!("database_url={}", database.behind(&proxy));
+        Self { options: ServerOptions::set(&[&setting]), _database: database, _proxy: proxy }
     }
 
     /// Checks that a second server refuses to start.

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::harness::{
-    Cluster, Collector, Git, Redis, RedisCluster, Reply, Request, Server, ServerOptions, Way,
+    Cluster, Collector, Git, Redis, RedisCluster, Reply, Request, Server, ServerOptions, TcpProxy,
     escape, run, wait_until_whole,
 };
 
@@ -133,7 +133,7 @@ fn what_has_changed_is_found_by_the_next_search() {
 }
 
 #[test]
-fn callers_are_given_what_they_may_find_themselves() {
+fn cached_answers_follow_each_callers_permissions() {
     let (redis, git) = (Redis::start(&[]), haystack());
     let url = format!("redis_url={}", redis.url());
     let guarded = Guarded::start_with(&["git.allow_local_paths=true", &url]);
@@ -193,7 +193,7 @@ fn permissions_are_known_after_a_restart() {
 }
 
 #[test]
-fn searches_go_on_whatever_becomes_of_redis() {
+fn searches_survive_failures_of_redis() {
     let (redis, git) = (Redis::start(&[]), haystack());
     let server = server(&redis.url());
     server.add_whole(&git.url());
@@ -227,15 +227,15 @@ fn searches_go_on_whatever_becomes_of_redis() {
     assert_eq!(search_until_cached(&server, QUERY), answer);
 
     // The connection stalls without an error, and only a new one works.
-    let way = Way::to(redis.address());
-    let server = self::server(&format!("redis://{}", way.address));
+    let proxy = TcpProxy::to(redis.address());
+    let server = self::server(&format!("redis://{}", proxy.address));
     server.add_whole(&git.url());
     let answer = search_until_cached(&server, QUERY);
-    way.silence();
+    proxy.stall();
     let began = Instant::now();
     (0..20).for_each(|_| assert_eq!(without_duration(&server.search(QUERY, "")), answer));
     assert!(began.elapsed() < 20 * SOON);
-    way.mend();
+    proxy.reconnect();
     assert_eq!(search_until_cached(&server, QUERY), answer);
 }
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use crate::harness::{Database, POSTGRES, Redis, Request, Server, ServerOptions, Way, server};
+use crate::harness::{Database, POSTGRES, Redis, Request, Server, ServerOptions, TcpProxy, server};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -15,12 +15,12 @@ fn secret(number: usize) -> String {
 #[test]
 fn a_replaced_secret_works_at_once_and_the_one_before_no_longer() {
     let [.., address, _] = server(POSTGRES);
-    let (database, way) = (Database::new(), Way::to(address.parse().unwrap()));
+    let (database, proxy) = (Database::new(), TcpProxy::to(address.parse().unwrap()));
     let (redis, folder) = (Redis::start(&[]), tempfile::tempdir().unwrap());
     let role = format!("secrets_{}", std::process::id());
     let mut session = database.session();
     session.execute(format!("CREATE ROLE {role} LOGIN; GRANT ALL ON SCHEMA public TO {role}"));
-    let url = database.behind(&way);
+    let url = database.behind(&proxy);
     let place = url.split_once('@').unwrap().1;
     let file = |name: &str| folder.path().join(name).display().to_string();
 
@@ -32,8 +32,8 @@ fn a_replaced_secret_works_at_once_and_the_one_before_no_longer() {
             "database",
             Box::new(|_, new| {
                 session.execute(format!("ALTER ROLE {role} PASSWORD '{new}'"));
-                way.cut();
-                way.mend();
+                proxy.cut();
+                proxy.reconnect();
             }),
         ),
         (

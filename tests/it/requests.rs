@@ -158,7 +158,7 @@ fn a_second_decision_names_the_first_decider() {
 }
 
 #[test]
-fn requests_of_others_are_not_there() {
+fn requests_of_others_are_hidden() {
     let (gits, team) = (["a", "b", "c", "d"].map(repository), Team::new());
     let (ann, bob) = (team.user("ann", "developer"), team.user("bob", "developer"));
     // Ann and Bob take turns, so that each one's list has to skip the other's requests.

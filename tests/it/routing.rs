@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use crate::concurrency::{log_repository, long_search};
-use crate::harness::{Cluster, Git, Request, Server, escape, substance};
+use crate::harness::{Cluster, Git, Request, Server, comparable_answer, escape};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const DOCUMENTS: u64 = 350;
@@ -95,7 +95,7 @@ fn a_long_answer_goes_on_when_an_owner_is_killed_while_it_is_read() {
     client.read_to_end(&mut read).unwrap();
     let reply = Request::parse_reply(&read).unwrap();
     assert!(reply.body.len() > 30 << 20, "{} bytes are few", reply.body.len());
-    let (after, before) = (substance(&reply.json()), substance(&before));
+    let (after, before) = (comparable_answer(&reply.json()), comparable_answer(&before));
     assert_eq!(after["complete"], true, "{} {}", after["skipped"], cluster.log(via));
     for part in ["stats", "facets", "skipped", "nextCursor"] {
         assert_eq!(after[part], before[part]);
@@ -107,12 +107,12 @@ fn a_long_answer_goes_on_when_an_owner_is_killed_while_it_is_read() {
 }
 
 /// Searches through a node repeatedly while `done` runs, and checks that every answer is complete and the same.
-fn whole_meanwhile(cluster: &Cluster, via: usize, done: impl FnOnce()) {
+fn assert_complete_during(cluster: &Cluster, via: usize, done: impl FnOnce()) {
     let ask = || {
         let parameters = "&facets=true&requireComplete=true";
         let reply = cluster.search(via, "haystack count:all", parameters);
         assert_eq!(reply.status, 200, "{}\n{}", reply.text(), cluster.log(via));
-        substance(&reply.json())
+        comparable_answer(&reply.json())
     };
     let before = ask();
     let (asked, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
@@ -145,7 +145,7 @@ fn shards_move_and_a_node_drains(replicas: u64) {
         let shard = cluster.get(0, &format!("/api/v1/cluster/shards/{shard}")).json();
         shard["owner"].as_str().unwrap().to_owned()
     };
-    whole_meanwhile(&cluster, 0, || {
+    assert_complete_during(&cluster, 0, || {
         for shard in 0..12 {
             let from = owner(shard);
             let to = cluster.nodes.iter().map(|node| &node.name).find(|name| **name != from);
@@ -156,7 +156,7 @@ fn shards_move_and_a_node_drains(replicas: u64) {
             cluster.wait_until("moved", || owner(shard) == *to);
         }
     });
-    whole_meanwhile(&cluster, 0, || {
+    assert_complete_during(&cluster, 0, || {
         let drained = Request::new("POST", "/internal/shutdown").send(cluster.nodes[1].http);
         assert!(drained.status < 300, "{}", drained.text());
         cluster.wait_for(0, "taken over", |status| {
@@ -179,7 +179,7 @@ fn nothing_is_missing_while_copied_shards_move_and_a_node_drains() {
 }
 
 #[test]
-fn a_slow_node_is_not_waited_for_where_another_has_the_same() {
+fn a_replica_answers_for_a_slow_node() {
     let settings =
         ["cluster.replicas=2", "cluster.peer_timeout_ms=30000", "cluster.hedge_after_ms=1000"];
     let cluster = Cluster::start(3, &settings);
@@ -188,10 +188,10 @@ fn a_slow_node_is_not_waited_for_where_another_has_the_same() {
     repositories.iter().for_each(|git| cluster.add_whole(0, &git.url()));
     cluster.copied(12);
     let ask = || cluster.search(0, "haystack", "&facets=true").json();
-    let before = substance(&ask());
+    let before = comparable_answer(&ask());
     // At most one call in ten is hedged, so these searches build up the budget for a hedge.
     for _ in 0..20 {
-        assert_eq!(substance(&ask()), before);
+        assert_eq!(comparable_answer(&ask()), before);
     }
     assert_eq!(counted(&cluster, 0, "code_search_hedges_total{outcome=\"won\"}"), 0.0);
     cluster.signal(1, "-STOP");
@@ -199,7 +199,7 @@ fn a_slow_node_is_not_waited_for_where_another_has_the_same() {
     let answer = ask();
     let elapsed = asked.elapsed();
     cluster.signal(1, "-CONT");
-    assert_eq!(substance(&answer), before);
+    assert_eq!(comparable_answer(&answer), before);
     assert!(elapsed < Duration::from_secs(5), "{elapsed:?}");
     assert_eq!(counted(&cluster, 0, "code_search_hedges_total{outcome=\"won\"}"), 1.0);
     // Dashboards can identify the slow node.
@@ -228,7 +228,7 @@ fn a_search_ends_on_every_node_when_its_client_leaves() {
 }
 
 #[test]
-fn a_page_that_one_node_has_alone_is_whole() {
+fn a_page_is_full_even_if_one_node_has_all_its_results() {
     let cluster = Cluster::start(3, &[]);
     cluster.settled(0, 3);
     let paths: Vec<String> = (0..150).map(|number| format!("file{number}")).collect();
@@ -317,7 +317,7 @@ fn pages(first: &str, get: impl Fn(&str) -> Value) -> Vec<Value> {
             "" => first.to_owned(),
             cursor => format!("{first}&cursor={cursor}"),
         };
-        let mut page = substance(&get(&target));
+        let mut page = comparable_answer(&get(&target));
         let next = page.as_object_mut().unwrap().remove("nextCursor").unwrap();
         for result in page["results"].as_array_mut().unwrap() {
             let result = result.as_object_mut().unwrap();

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};
-use crate::harness::{Cluster, Database, Git, POSTGRES, Reply, Request, Server, Way, escape};
+use crate::harness::{Cluster, Database, Git, POSTGRES, Reply, Request, Server, TcpProxy, escape};
 use crate::mcp::Agent;
 
 const NAMES: [&str; 3] = ["api", "secret", "web"];
@@ -283,8 +283,8 @@ fn sets_reveal_and_grant_nothing() {
 #[test]
 fn all_nodes_of_a_cluster_know_a_set() {
     let [.., address, _] = crate::harness::server(POSTGRES);
-    let (database, way) = (Database::new(), Way::to(address.parse().unwrap()));
-    let cluster = Cluster::start(2, &[&format!("database_url={}", database.behind(&way))]);
+    let (database, proxy) = (Database::new(), TcpProxy::to(address.parse().unwrap()));
+    let cluster = Cluster::start(2, &[&format!("database_url={}", database.behind(&proxy))]);
     cluster.settled(0, 2);
     let gits = repositories();
     for git in &gits {
@@ -303,7 +303,7 @@ fn all_nodes_of_a_cluster_know_a_set() {
     succeed(&["set", "default", "two"]);
     cluster.wait_until("the default applies", || found("needle") == "api secret");
     // Without the catalog, searches continue. A set that cannot be read is an error, not a search of everything.
-    way.cut();
+    proxy.cut();
     assert_eq!(found("needle"), "api secret");
     assert_eq!(cluster.search(1, "set:two needle", "").status, 503);
 }

@@ -17,7 +17,7 @@ fn indexed(files: &[(&str, &[u8])], settings: &[&str]) -> (Git, Server) {
 }
 
 #[test]
-fn habits_of_other_tools_find_what_they_mean() {
+fn syntax_of_other_tools_is_understood() {
     let (_git, server) = indexed(&[("a.js", CODE), ("b.js", b"if (x || y) {}\n")], &[]);
     for (typed, meant) in [
         ("getUserName || getUserPhone", "getUserName OR getUserPhone"),

@@ -124,7 +124,7 @@ fn connections_without_a_request_do_not_delay_the_end() {
 }
 
 #[test]
-fn a_request_is_waited_for_as_long_as_all_of_a_shutdown_may_take() {
+fn a_shutdown_waits_for_a_request_until_its_time_limit() {
     let mut server = Server::start_with(&ServerOptions::set(&["http.shutdown_timeout_seconds=3"]));
     let waiting = request_without_end(server.address, "/api/v1/search");
     let begun = Instant::now();

@@ -66,7 +66,7 @@ fn a_policy_hides_repositories_and_their_issues_by_forge_attributes() {
         "html_url": "https://git.example/acme/app/issues/7", "created_at": "2026-01-02T03:04:05Z",
         "updated_at": "2026-02-02T03:04:05Z", "comments": 0,
     });
-    forge.host.tell("/api/v1/repos/acme/app/issues", Some(json!([issue])));
+    forge.host.set_answer("/api/v1/repos/acme/app/issues", Some(json!([issue])));
     forge.has(&[described(&forge, &["shop"], "")]);
     let url = forge.url();
     succeeded(&guarded.cli(ADMINISTRATOR, &["connect", &url, "--issues", "--wait"]));

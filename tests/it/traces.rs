@@ -10,14 +10,14 @@ const TRACE: &str = "0af7651916cd43dd8448eb211c80319c";
 const CLIENT: &str = "b7ad6b7169203331";
 
 /// Returns the names of a span and of its ancestors, the innermost first.
-fn way(span: &Span, all: &HashMap<String, Span>) -> Vec<String> {
-    let mut way = vec![span.name.clone()];
+fn ancestry(span: &Span, all: &HashMap<String, Span>) -> Vec<String> {
+    let mut ancestry = vec![span.name.clone()];
     let mut parent = &span.parent;
     while let Some(span) = all.get(parent) {
-        way.push(span.name.clone());
+        ancestry.push(span.name.clone());
         parent = &span.parent;
     }
-    way
+    ancestry
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn one_trace_follows_a_search_over_all_nodes_and_another_each_job() {
     assert_eq!(request.attribute("http.response.status_code"), Some("200"));
     let part = named("part");
     assert_eq!(part.node, cluster.nodes[1].name);
-    assert_eq!(way(part, &spans), ["part", "search on another node", "GET /api/v1/search"]);
+    assert_eq!(ancestry(part, &spans), ["part", "search on another node", "GET /api/v1/search"]);
     let searched: Vec<&Span> =
         spans.values().filter(|span| span.name == "search of shards").collect();
     assert_eq!(searched.len(), 2, "{spans:?}");
@@ -69,15 +69,15 @@ fn one_trace_follows_a_search_over_all_nodes_and_another_each_job() {
     let all = || -> HashMap<String, Span> {
         collector.spans().into_iter().map(|span| (span.id.clone(), span)).collect()
     };
-    let has = |way_of: &[&str]| {
+    let has = |expected_ancestry: &[&str]| {
         let all = all();
-        all.values().any(|span| way(span, &all) == way_of)
+        all.values().any(|span| ancestry(span, &all) == expected_ancestry)
     };
     cluster
         .wait_until("the trace of the job", || has(&["fetch", "sync"]) && has(&["index", "sync"]));
     let all = all();
     let statement = all.values().find(|span| {
-        way(span, &all).last().is_some_and(|root| root == "sync")
+        ancestry(span, &all).last().is_some_and(|root| root == "sync")
             && span.attribute("db.query.text").is_some_and(|text| text.contains("codesearch_"))
     });
     assert!(statement.is_some(), "{all:?}");

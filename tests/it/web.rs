@@ -170,7 +170,7 @@ fn a_file_is_shown_whole() {
 }
 
 #[test]
-fn what_is_not_there_is_a_page_for_people_and_a_document_for_programs() {
+fn not_found_is_html_for_browsers_and_json_for_programs() {
     let server = Server::start();
     for target in ["/nothing", "/r/owner/none", "/r/owner/none/-/file/x", "/r/", "/requests/x"] {
         let reply = page(server.address, target);

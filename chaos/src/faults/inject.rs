@@ -37,32 +37,32 @@ impl Injected {
 /// # Errors
 /// When the fault cannot be undone, or the cluster does not recover.
 pub(crate) fn inject(
-    world: &Testbed,
+    testbed: &Testbed,
     number: u32,
     step: Step,
     bound: Duration,
 ) -> Result<FaultRecord> {
-    let begun = world.history.now();
+    let begun = testbed.history.now();
     let kind = step.kind;
-    let mut fault = Fault { world, hold: step.hold, random: step.random };
+    let mut fault = Fault { testbed, hold: step.hold, random: step.random };
     let done = fault.run(kind).with_context(|| kind.name())?;
-    for node in &world.nodes {
+    for node in &testbed.nodes {
         node.wait_until_it_answers()?;
     }
-    let ended: Micros = world.history.now();
-    world.settle(bound).with_context(|| format!("after {}: {}", kind.name(), done.detail))?;
+    let ended: Micros = testbed.history.now();
+    testbed.settle(bound).with_context(|| format!("after {}: {}", kind.name(), done.detail))?;
     Ok(FaultRecord {
         number,
         fault: kind.name(),
         detail: done.detail,
-        nodes: done.nodes.iter().map(|place| world.nodes[*place].name.clone()).collect(),
+        nodes: done.nodes.iter().map(|place| testbed.nodes[*place].name.clone()).collect(),
         span: Span { begun, ended },
-        settled: world.history.now(),
+        settled: testbed.history.now(),
     })
 }
 
 struct Fault<'a> {
-    world: &'a Testbed,
+    testbed: &'a Testbed,
     hold: u64,
     random: Random,
 }
@@ -75,7 +75,7 @@ impl Fault<'_> {
                 self.kill(&[victim])
             }
             Kind::KillTwo => {
-                let mut all: Vec<usize> = (0..self.world.nodes.len()).collect();
+                let mut all: Vec<usize> = (0..self.testbed.nodes.len()).collect();
                 self.random.shuffle(&mut all);
                 self.kill(&all[..2])
             }
@@ -106,28 +106,28 @@ impl Fault<'_> {
                 self.split(&[victim], is_mute, !is_mute)
             }
             Kind::Split => {
-                let mut all: Vec<usize> = (0..self.world.nodes.len()).collect();
+                let mut all: Vec<usize> = (0..self.testbed.nodes.len()).collect();
                 self.random.shuffle(&mut all);
-                self.split(&all[..self.world.nodes.len() / 2], true, true)
+                self.split(&all[..self.testbed.nodes.len() / 2], true, true)
             }
             Kind::CutFromServers => self.cut_from_servers(),
             Kind::FillDisk => self.fill_disk(),
             Kind::RestartStore => {
-                self.world.store.restart(Signal::SIGKILL)?;
+                self.testbed.store.restart(Signal::SIGKILL)?;
                 Ok(Injected::new("the object store was killed and is back", &[]))
             }
             Kind::PauseStore => {
-                self.world.store.signal(Signal::SIGSTOP)?;
+                self.testbed.store.signal(Signal::SIGSTOP)?;
                 self.wait();
-                self.world.store.signal(Signal::SIGCONT)?;
+                self.testbed.store.signal(Signal::SIGCONT)?;
                 Ok(Injected::new(format!("the object store paused for {} ms", self.hold), &[]))
             }
             Kind::RestartDatabase => {
-                self.world.database.restart(Signal::SIGINT)?;
+                self.testbed.database.restart(Signal::SIGINT)?;
                 Ok(Injected::new("the database was stopped and is back", &[]))
             }
             Kind::CrashDatabase => {
-                self.world.database.restart(Signal::SIGQUIT)?;
+                self.testbed.database.restart(Signal::SIGQUIT)?;
                 Ok(Injected::new("the database was stopped at once and is back", &[]))
             }
             Kind::RollingRestart => self.rolling_restart(),
@@ -139,22 +139,22 @@ impl Fault<'_> {
     }
 
     fn any(&mut self) -> usize {
-        self.random.index(self.world.nodes.len())
+        self.random.index(self.testbed.nodes.len())
     }
 
     /// Returns a node that is not in `than`.
     fn other(&mut self, than: &[usize]) -> usize {
         let left: Vec<usize> =
-            (0..self.world.nodes.len()).filter(|place| !than.contains(place)).collect();
+            (0..self.testbed.nodes.len()).filter(|place| !than.contains(place)).collect();
         left[self.random.index(left.len())]
     }
 
     fn leader(&self) -> Result<usize> {
-        self.world.leader().context("nobody leads")
+        self.testbed.leader().context("nobody leads")
     }
 
     fn name(&self, place: usize) -> &str {
-        &self.world.nodes[place].name
+        &self.testbed.nodes[place].name
     }
 
     fn names(&self, places: &[usize]) -> String {
@@ -163,11 +163,11 @@ impl Fault<'_> {
 
     fn kill(&self, victims: &[usize]) -> Result<Injected> {
         for victim in victims {
-            self.world.nodes[*victim].kill()?;
+            self.testbed.nodes[*victim].kill()?;
         }
         self.wait();
         for victim in victims {
-            self.world.nodes[*victim].start()?;
+            self.testbed.nodes[*victim].start()?;
         }
         let names = self.names(victims);
         Ok(Injected::new(format!("{names} killed, started {} ms later", self.hold), victims))
@@ -177,13 +177,13 @@ impl Fault<'_> {
         let map = self.get(0, "/api/v1/cluster/shards").context("node-1 does not answer")?;
         let shards = map["shards"].as_array().map(Vec::as_slice).unwrap_or_default();
         let shard = shards.get(self.random.index(shards.len())).context("a map without shards")?;
-        let owner = shard["owner"].as_str().and_then(|owner| self.world.index_of(owner));
+        let owner = shard["owner"].as_str().and_then(|owner| self.testbed.index_of(owner));
         let owner = owner.context("a shard without an owner")?;
         let number = shard["shard"].as_u64().unwrap_or_default();
         let to = self.other(&[owner]);
         let target = format!("/api/v1/cluster/shards/{number}/move");
         let body = json!({"to": self.name(to)});
-        let via = &self.world.nodes[self.any()];
+        let via = &self.testbed.nodes[self.any()];
         let moved = Request::new("POST", target).json(&body).send(&via.host, REQUEST_TIMEOUT);
         let status = moved.map_or_else(|error| error.to_string(), |reply| reply.status.to_string());
         std::thread::sleep(Duration::from_millis(self.random.below(300)));
@@ -196,23 +196,23 @@ impl Fault<'_> {
 
     fn kill_during_restore(&mut self) -> Result<Injected> {
         let first = self.any();
-        self.world.nodes[first].kill()?;
+        self.testbed.nodes[first].kill()?;
         let via = self.other(&[first]);
         let second = self.wait_for_state(|fault| {
             let status = fault.get(via, "/api/v1/cluster")?;
             let unhealthy = status["unhealthyShards"].as_array()?.clone();
             let restoring = unhealthy.iter().filter(|shard| shard["state"] == "restoring");
             let owners =
-                restoring.filter_map(|shard| fault.world.index_of(shard["owner"].as_str()?));
+                restoring.filter_map(|shard| fault.testbed.index_of(shard["owner"].as_str()?));
             owners.filter(|owner| *owner != first).last()
         });
         let victims: Vec<usize> = [Some(first), second].into_iter().flatten().collect();
         if let Some(second) = second {
-            self.world.nodes[second].kill()?;
+            self.testbed.nodes[second].kill()?;
         }
         self.wait();
         for victim in &victims {
-            self.world.nodes[*victim].start()?;
+            self.testbed.nodes[*victim].start()?;
         }
         let detail = match second {
             Some(second) => {
@@ -225,8 +225,8 @@ impl Fault<'_> {
 
     fn kill_during_upload(&mut self) -> Result<Injected> {
         let victim = self.wait_for_state(|fault| {
-            (0..fault.world.nodes.len()).find(|place| {
-                let metrics = fault.world.nodes[*place].get("/metrics");
+            (0..fault.testbed.nodes.len()).find(|place| {
+                let metrics = fault.testbed.nodes[*place].get("/metrics");
                 metrics.is_some_and(|metrics| has_pending_uploads(&metrics.text()))
             })
         });
@@ -240,7 +240,7 @@ impl Fault<'_> {
 
     fn kill_during_drain(&mut self) -> Result<Injected> {
         let victim = self.any();
-        let node = &self.world.nodes[victim];
+        let node = &self.testbed.nodes[victim];
         node.signal(Signal::SIGTERM)?;
         let after = self.random.below(600);
         // The node may finish its drain before it is killed.
@@ -259,7 +259,7 @@ impl Fault<'_> {
 
     fn lose_disk(&mut self) -> Result<Injected> {
         let victim = self.any();
-        let node = &self.world.nodes[victim];
+        let node = &self.testbed.nodes[victim];
         node.kill()?;
         node.lose_disk()?;
         self.wait();
@@ -272,7 +272,7 @@ impl Fault<'_> {
     }
 
     fn pause(&self, victim: usize) -> Result<Injected> {
-        let node = &self.world.nodes[victim];
+        let node = &self.testbed.nodes[victim];
         node.signal(Signal::SIGSTOP)?;
         self.wait();
         node.signal(Signal::SIGCONT)?;
@@ -281,7 +281,7 @@ impl Fault<'_> {
 
     /// Drops packets from some nodes to the others, from the others to them, or both.
     fn split(&self, some: &[usize], out: bool, into: bool) -> Result<Injected> {
-        let nodes = &self.world.nodes;
+        let nodes = &self.testbed.nodes;
         let others = (0..nodes.len()).filter(|place| !some.contains(place));
         let pairs: Vec<(usize, usize)> =
             others.flat_map(|other| some.iter().map(move |one| (*one, other))).collect();
@@ -307,7 +307,7 @@ impl Fault<'_> {
 
     fn cut_from_servers(&mut self) -> Result<Injected> {
         let victim = self.any();
-        let node = &self.world.nodes[victim];
+        let node = &self.testbed.nodes[victim];
         node.host.lose(SERVERS)?;
         self.wait();
         node.host.deliver(SERVERS)?;
@@ -320,7 +320,7 @@ impl Fault<'_> {
 
     fn fill_disk(&mut self) -> Result<Injected> {
         let victim = self.any();
-        let node = &self.world.nodes[victim];
+        let node = &self.testbed.nodes[victim];
         node.fill_disk()?;
         self.wait();
         node.free_disk()?;
@@ -328,18 +328,18 @@ impl Fault<'_> {
     }
 
     fn rolling_restart(&mut self) -> Result<Injected> {
-        let mut all: Vec<usize> = (0..self.world.nodes.len()).collect();
+        let mut all: Vec<usize> = (0..self.testbed.nodes.len()).collect();
         self.random.shuffle(&mut all);
         for place in &all {
-            let node = &self.world.nodes[*place];
+            let node = &self.testbed.nodes[*place];
             node.signal(Signal::SIGTERM)?;
             match node.wait(STOP_TIMEOUT)? {
                 Some(status) if status.success() => {}
                 Some(status) => {
-                    self.world.history.wrong(format!("{} stopped with {status}", node.name))
+                    self.testbed.history.wrong(format!("{} stopped with {status}", node.name))
                 }
                 None => {
-                    self.world
+                    self.testbed
                         .history
                         .wrong(format!("{} did not stop within {STOP_TIMEOUT:?}", node.name));
                     node.kill()?;
@@ -347,13 +347,13 @@ impl Fault<'_> {
             }
             node.start()?;
             node.wait_until_it_answers()?;
-            self.world.settle(STOP_TIMEOUT)?;
+            self.testbed.settle(STOP_TIMEOUT)?;
         }
         Ok(Injected::new(format!("restarted in turn: {}", self.names(&all)), &all))
     }
 
     fn get(&self, place: usize, target: &str) -> Option<Value> {
-        self.world.nodes[place].get(target).map(|reply| reply.json())
+        self.testbed.nodes[place].get(target).map(|reply| reply.json())
     }
 
     /// Waits for a short-lived state, for up to [`STATE_TIMEOUT`].

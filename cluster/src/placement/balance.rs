@@ -10,67 +10,67 @@ const STEPS: u64 = 4_096;
 const ROUNDS: usize = 8;
 
 /// Moves copies to different zones, balances owned shards, and then relieves nodes of copies, fullest first.
-pub(super) fn run(world: &mut Planner) {
-    for shard in 0..world.shards.len() {
-        separate(world, shard);
+pub(super) fn run(planner: &mut Planner) {
+    for shard in 0..planner.shards.len() {
+        separate(planner, shard);
     }
     for _ in 0..ROUNDS {
-        let before = world.moves_left;
-        owners::run(world);
+        let before = planner.moves_left;
+        owners::run(planner);
         let mut nodes: Vec<usize> =
-            (0..world.names.len()).filter(|node| world.may_keep_shards(*node)).collect();
-        nodes.sort_by_key(|node| (std::cmp::Reverse(world.fullness(*node)), *node));
+            (0..planner.names.len()).filter(|node| planner.may_keep_shards(*node)).collect();
+        nodes.sort_by_key(|node| (std::cmp::Reverse(planner.fullness(*node)), *node));
         for node in nodes {
-            relieve(world, node);
+            relieve(planner, node);
         }
-        if world.moves_left == before {
+        if planner.moves_left == before {
             return;
         }
     }
 }
 
 /// Moves replicas that share a zone with another holder.
-fn separate(world: &mut Planner, shard: usize) {
-    for place in 0..world.shards[shard].replicas.len() {
-        let node = world.shards[shard].replicas[place];
-        let others = others_of(world, shard, node);
-        if world.is_in_other_zone(&others, node) {
+fn separate(planner: &mut Planner, shard: usize) {
+    for place in 0..planner.shards[shard].replicas.len() {
+        let node = planner.shards[shard].replicas[place];
+        let others = others_of(planner, shard, node);
+        if planner.is_in_other_zone(&others, node) {
             continue;
         }
         if let Some(new) =
-            world.pick(shard, &others).filter(|new| world.is_in_other_zone(&others, *new))
+            planner.pick(shard, &others).filter(|new| planner.is_in_other_zone(&others, *new))
         {
-            hand_over(world, shard, node, new, Reason::Apart);
+            hand_over(planner, shard, node, new, Reason::Apart);
         }
     }
 }
 
-fn others_of(world: &Planner, shard: usize, node: usize) -> Vec<usize> {
-    world.holders(shard).into_iter().filter(|holder| *holder != node).collect()
+fn others_of(planner: &Planner, shard: usize, node: usize) -> Vec<usize> {
+    planner.holders(shard).into_iter().filter(|holder| *holder != node).collect()
 }
 
-fn hand_over(world: &mut Planner, shard: usize, from: usize, to: usize, reason: Reason) {
-    if world.moves_left == 0 {
+fn hand_over(planner: &mut Planner, shard: usize, from: usize, to: usize, reason: Reason) {
+    if planner.moves_left == 0 {
         return;
     }
-    world.moves_left -= 1;
-    world.give(from, shard);
-    world.take(to, shard);
-    let mut copies = world.shards[shard].replicas.iter_mut();
+    planner.moves_left -= 1;
+    planner.give(from, shard);
+    planner.take(to, shard);
+    let mut copies = planner.shards[shard].replicas.iter_mut();
     if let Some(copy) = copies.find(|copy| **copy == from) {
         *copy = to;
     }
-    world.set_reason(shard, reason);
+    planner.set_reason(shard, reason);
 }
 
 /// Moves copies off a node until it is within its bound or none of them can go elsewhere.
-fn relieve(world: &mut Planner, node: usize) {
-    let mut movable: Vec<usize> = (0..world.shards.len())
-        .filter(|shard| world.shards[*shard].replicas.contains(&node))
+fn relieve(planner: &mut Planner, node: usize) {
+    let mut movable: Vec<usize> = (0..planner.shards.len())
+        .filter(|shard| planner.shards[*shard].replicas.contains(&node))
         .collect();
-    while world.load(node) > world.bound(node) {
-        let excess = world.load(node) - world.bound(node);
-        let weights: Vec<u64> = movable.iter().map(|shard| world.weight(*shard)).collect();
+    while planner.load(node) > planner.bound(node) {
+        let excess = planner.load(node) - planner.bound(node);
+        let weights: Vec<u64> = movable.iter().map(|shard| planner.weight(*shard)).collect();
         let mut chosen: Vec<usize> =
             smallest_sum(&weights, excess).into_iter().map(|place| movable[place]).collect();
         if chosen.is_empty() {
@@ -78,26 +78,26 @@ fn relieve(world: &mut Planner, node: usize) {
         }
         movable.retain(|shard| !chosen.contains(shard));
         // Larger shards are placed first, while there is room.
-        chosen.sort_by_key(|shard| (std::cmp::Reverse(world.weight(*shard)), *shard));
+        chosen.sort_by_key(|shard| (std::cmp::Reverse(planner.weight(*shard)), *shard));
         for shard in chosen {
-            if let Some(to) = receiver(world, shard, node) {
-                hand_over(world, shard, node, to, Reason::Balance);
+            if let Some(to) = receiver(planner, shard, node) {
+                hand_over(planner, shard, node, to, Reason::Balance);
             }
         }
     }
 }
 
 /// Returns the least full node that can take a shard and stay within its bound.
-fn receiver(world: &Planner, shard: usize, from: usize) -> Option<usize> {
-    let others = others_of(world, shard, from);
+fn receiver(planner: &Planner, shard: usize, from: usize) -> Option<usize> {
+    let others = others_of(planner, shard, from);
     let can_take = |node: &usize| {
         *node != from
-            && world.is_active(*node)
-            && world.is_in_other_zone(&others, *node)
-            && world.load(*node).saturating_add(world.weight(shard)) <= world.bound(*node)
+            && planner.is_active(*node)
+            && planner.is_in_other_zone(&others, *node)
+            && planner.load(*node).saturating_add(planner.weight(shard)) <= planner.bound(*node)
     };
-    let nodes = (0..world.names.len()).filter(can_take);
-    nodes.min_by_key(|node| (world.fullness(*node), *node))
+    let nodes = (0..planner.names.len()).filter(can_take);
+    nodes.min_by_key(|node| (planner.fullness(*node), *node))
 }
 
 /// Returns the indices of the weights with the smallest sum of at least `wanted`, or all indices if the total is less.

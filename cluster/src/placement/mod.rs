@@ -112,9 +112,9 @@ pub fn repair(input: &Input) -> Plan {
 
 /// Like [`repair`], but prefers a shard's former owner for a missing copy, if it may have one.
 pub(crate) fn repair_after(input: &Input, former: &FormerOwners) -> Plan {
-    let mut world = planner::Planner::new(input, former);
-    repair::run(&mut world);
-    world.plan()
+    let mut planner = planner::Planner::new(input, former);
+    repair::run(&mut planner);
+    planner.plan()
 }
 
 /// Like [`repair`], but also separates copies that share a zone, and moves shards from nodes that own or hold too much
@@ -127,9 +127,9 @@ pub fn rebalance(input: &Input) -> Plan {
 /// Moves from the middle of the plan might not, and could be undone by the next plan.
 pub(crate) fn rebalance_limited(input: &Input, moves: usize) -> Plan {
     let former = FormerOwners::new();
-    let mut world = planner::Planner::new(input, &former);
-    repair::run(&mut world);
-    world.moves_left = moves;
-    balance::run(&mut world);
-    world.plan()
+    let mut planner = planner::Planner::new(input, &former);
+    repair::run(&mut planner);
+    planner.moves_left = moves;
+    balance::run(&mut planner);
+    planner.plan()
 }

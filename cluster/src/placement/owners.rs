@@ -21,37 +21,37 @@ struct ShardLists {
 type Move = (usize, usize);
 
 /// Takes shards from nodes that own too much, and gives shards to nodes that own too little.
-pub(super) fn run(world: &mut Planner) {
-    let mut lists = ShardLists::of(world);
+pub(super) fn run(planner: &mut Planner) {
+    let mut lists = ShardLists::of(planner);
     for _ in 0..ROUNDS {
-        let (gave, took) = (give(world, &mut lists), take(world, &mut lists));
+        let (gave, took) = (give(planner, &mut lists), take(planner, &mut lists));
         if !gave && !took {
             return;
         }
     }
 }
 
-fn give(world: &mut Planner, lists: &mut ShardLists) -> bool {
+fn give(planner: &mut Planner, lists: &mut ShardLists) -> bool {
     let mut has_moved = false;
-    for from in by_ownership(world, |node| world.may_keep_shards(node)).into_iter().rev() {
-        while let Some(excess) = world.excess(from)
-            && let Some(next) = next_move_from(world, lists, from, excess)
+    for from in by_ownership(planner, |node| planner.may_keep_shards(node)).into_iter().rev() {
+        while let Some(excess) = planner.excess(from)
+            && let Some(next) = next_move_from(planner, lists, from, excess)
         {
-            lists.carry_out(world, next);
+            lists.carry_out(planner, next);
             has_moved = true;
         }
     }
     has_moved
 }
 
-fn take(world: &mut Planner, lists: &mut ShardLists) -> bool {
+fn take(planner: &mut Planner, lists: &mut ShardLists) -> bool {
     let mut has_moved = false;
-    for to in by_ownership(world, |node| world.is_active(node)) {
-        if !world.is_underloaded(to) {
+    for to in by_ownership(planner, |node| planner.is_active(node)) {
+        if !planner.is_underloaded(to) {
             continue;
         }
-        while let Some(next) = next_move_to(world, lists, to) {
-            lists.carry_out(world, next);
+        while let Some(next) = next_move_to(planner, lists, to) {
+            lists.carry_out(planner, next);
             has_moved = true;
         }
     }
@@ -59,79 +59,79 @@ fn take(world: &mut Planner, lists: &mut ShardLists) -> bool {
 }
 
 /// Returns nodes sorted by how much of their share they own, least first.
-fn by_ownership(world: &Planner, wanted: impl Fn(usize) -> bool) -> Vec<usize> {
-    let mut nodes: Vec<usize> = (0..world.names.len()).filter(|node| wanted(*node)).collect();
-    nodes.sort_by_key(|node| (world.ownership(*node), *node));
+fn by_ownership(planner: &Planner, wanted: impl Fn(usize) -> bool) -> Vec<usize> {
+    let mut nodes: Vec<usize> = (0..planner.names.len()).filter(|node| wanted(*node)).collect();
+    nodes.sort_by_key(|node| (planner.ownership(*node), *node));
     nodes
 }
 
 /// Returns the next shard that an overloaded node hands over, preferably to a node with a copy.
-fn next_move_from(world: &Planner, lists: &ShardLists, from: usize, excess: u64) -> Option<Move> {
+fn next_move_from(planner: &Planner, lists: &ShardLists, from: usize, excess: u64) -> Option<Move> {
     let owned = &lists.owned[from];
     let with_copy = owned.iter().flat_map(|shard| {
-        let copies = world.shards[*shard].replicas.iter();
-        copies.filter(|copy| world.is_active(**copy)).map(|copy| (*shard, *copy))
+        let copies = planner.shards[*shard].replicas.iter();
+        copies.filter(|copy| planner.is_active(**copy)).map(|copy| (*shard, *copy))
     });
     let emptiest =
-        |(shard, to): &Move| (world.ownership(*to), distance(world, *shard, excess), *shard);
-    let with_copy = with_copy.filter(|next| is_better(world, *next)).min_by_key(emptiest);
+        |(shard, to): &Move| (planner.ownership(*to), distance(planner, *shard, excess), *shard);
+    let with_copy = with_copy.filter(|next| is_better(planner, *next)).min_by_key(emptiest);
     with_copy.or_else(|| {
-        let receivers = by_ownership(world, |node| world.is_active(node));
-        receivers.into_iter().find_map(|to| copied(world, owned, to, excess))
+        let receivers = by_ownership(planner, |node| planner.is_active(node));
+        receivers.into_iter().find_map(|to| copied(planner, owned, to, excess))
     })
 }
 
 /// Returns the next shard for a node that owns too little, or `None` when another one would not bring it closer to its
 /// share.
-fn next_move_to(world: &Planner, lists: &ShardLists, to: usize) -> Option<Move> {
-    let missing = world.missing(to)?;
-    let is_nearer = |shard: &usize| world.weight(*shard) / 2 < missing;
+fn next_move_to(planner: &Planner, lists: &ShardLists, to: usize) -> Option<Move> {
+    let missing = planner.missing(to)?;
+    let is_nearer = |shard: &usize| planner.weight(*shard) / 2 < missing;
     let copies = lists.copies[to].iter().copied().filter(is_nearer).map(|shard| (shard, to));
     let fullest = |(shard, _): &Move| {
-        let owner = world.shards[*shard].owner.map(|owner| world.ownership(owner));
-        (Reverse(owner), distance(world, *shard, missing), *shard)
+        let owner = planner.shards[*shard].owner.map(|owner| planner.ownership(owner));
+        (Reverse(owner), distance(planner, *shard, missing), *shard)
     };
-    let with_copy = copies.filter(|next| is_better(world, *next)).min_by_key(fullest);
+    let with_copy = copies.filter(|next| is_better(planner, *next)).min_by_key(fullest);
     with_copy.or_else(|| {
-        let donors = by_ownership(world, |node| world.may_keep_shards(node)).into_iter().rev();
+        let donors = by_ownership(planner, |node| planner.may_keep_shards(node)).into_iter().rev();
         let mut donors = donors.filter(|from| *from != to);
         donors.find_map(|from| {
             let near: Vec<usize> = lists.owned[from].iter().copied().filter(is_nearer).collect();
-            copied(world, &near, to, missing)
+            copied(planner, &near, to, missing)
         })
     })
 }
 
 /// Returns the shard whose weight is closest to `wanted`, among those that may be copied to a node.
-fn copied(world: &Planner, shards: &[usize], to: usize, wanted: u64) -> Option<Move> {
+fn copied(planner: &Planner, shards: &[usize], to: usize, wanted: u64) -> Option<Move> {
     let may_stand = |shard: usize| {
-        let held = &world.shards[shard];
-        held.owner != Some(to) && world.is_in_other_zone(&held.replicas, to)
+        let held = &planner.shards[shard];
+        held.owner != Some(to) && planner.is_in_other_zone(&held.replicas, to)
     };
     let moves = shards.iter().map(|shard| (*shard, to));
-    let moves = moves.filter(|next| may_stand(next.0) && is_better(world, *next));
-    moves.min_by_key(|(shard, _)| (distance(world, *shard, wanted), *shard))
+    let moves = moves.filter(|next| may_stand(next.0) && is_better(planner, *next));
+    moves.min_by_key(|(shard, _)| (distance(planner, *shard, wanted), *shard))
 }
 
-fn distance(world: &Planner, shard: usize, wanted: u64) -> u64 {
-    world.weight(shard).abs_diff(wanted)
+fn distance(planner: &Planner, shard: usize, wanted: u64) -> u64 {
+    planner.weight(shard).abs_diff(wanted)
 }
 
 /// Returns whether a move improves the balance, its shard is not pinned, and the limit of moves is not reached.
-fn is_better(world: &Planner, (shard, to): Move) -> bool {
-    if world.moves_left == 0 {
+fn is_better(planner: &Planner, (shard, to): Move) -> bool {
+    if planner.moves_left == 0 {
         return false;
     }
-    let Some(from) = world.shards[shard].owner else { return false };
-    let is_pinned = world.input.shards[shard].pin.as_ref() == Some(world.names[from]);
-    from != to && !is_pinned && world.improves_balance(shard, from, to)
+    let Some(from) = planner.shards[shard].owner else { return false };
+    let is_pinned = planner.input.shards[shard].pin.as_ref() == Some(planner.names[from]);
+    from != to && !is_pinned && planner.improves_balance(shard, from, to)
 }
 
 impl ShardLists {
-    fn of(world: &Planner) -> Self {
-        let nodes = world.names.len();
+    fn of(planner: &Planner) -> Self {
+        let nodes = planner.names.len();
         let mut lists = Self { owned: vec![Vec::new(); nodes], copies: vec![Vec::new(); nodes] };
-        for (number, held) in world.shards.iter().enumerate() {
+        for (number, held) in planner.shards.iter().enumerate() {
             held.owner.iter().for_each(|node| lists.owned[*node].push(number));
             held.replicas.iter().for_each(|node| lists.copies[*node].push(number));
         }
@@ -140,24 +140,24 @@ impl ShardLists {
 
     /// Changes a shard's owner. If the new owner had a copy, the former one keeps a copy; otherwise it releases the
     /// shard.
-    fn carry_out(&mut self, world: &mut Planner, (shard, to): Move) {
-        let Some(from) = world.shards[shard].owner else { return };
-        world.moves_left -= 1;
+    fn carry_out(&mut self, planner: &mut Planner, (shard, to): Move) {
+        let Some(from) = planner.shards[shard].owner else { return };
+        planner.moves_left -= 1;
         self.owned[from].retain(|owned| *owned != shard);
         self.owned[to].push(shard);
-        match world.shards[shard].replicas.iter_mut().find(|copy| **copy == to) {
+        match planner.shards[shard].replicas.iter_mut().find(|copy| **copy == to) {
             Some(copy) => {
                 *copy = from;
                 self.copies[to].retain(|copy| *copy != shard);
                 self.copies[from].push(shard);
             }
             None => {
-                world.give(from, shard);
-                world.take(to, shard);
+                planner.give(from, shard);
+                planner.take(to, shard);
             }
         }
-        world.set_owner(shard, Some(to));
-        world.set_reason(shard, Reason::Balance);
+        planner.set_owner(shard, Some(to));
+        planner.set_reason(shard, Reason::Balance);
     }
 }
 

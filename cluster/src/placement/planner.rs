@@ -55,7 +55,7 @@ impl<'a> Planner<'a> {
                 reason: None,
             })
             .collect();
-        let mut world = Self {
+        let mut planner = Self {
             input,
             load: vec![0; names.len()],
             share: vec![0; names.len()],
@@ -70,16 +70,16 @@ impl<'a> Planner<'a> {
             former,
             moves_left: usize::MAX,
         };
-        for shard in 0..world.shards.len() {
-            for holder in world.holders(shard) {
-                world.load[holder] += world.weight(shard);
+        for shard in 0..planner.shards.len() {
+            for holder in planner.holders(shard) {
+                planner.load[holder] += planner.weight(shard);
             }
-            if let Some(owner) = world.shards[shard].owner {
-                world.owned[owner] += world.weight(shard);
+            if let Some(owner) = planner.shards[shard].owner {
+                planner.owned[owner] += planner.weight(shard);
             }
         }
-        world.compute_shares();
-        world
+        planner.compute_shares();
+        planner
     }
 
     /// Computes each node's share. Only nodes that may keep shards count.

@@ -134,7 +134,7 @@ proptest! {
     }
 
     #[test]
-    fn a_lost_node_s_shards_move_and_no_others(
+    fn only_the_shards_of_a_lost_node_move(
         nodes in 3usize..10, lost in 0usize..3, sizes in sizes(), copies in 1usize..3
     ) {
         let mut input = placed(cluster(nodes, &sizes, copies));

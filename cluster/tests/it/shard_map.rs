@@ -181,7 +181,7 @@ fn a_recreated_map_has_a_higher_version_and_higher_epochs() {
 }
 
 #[test]
-fn a_map_from_the_future_is_refused_by_its_version() {
+fn a_map_in_an_unknown_format_is_refused() {
     let mut bytes = map().to_bytes().unwrap();
     bytes[0] += 1;
     let error = ShardMap::from_bytes(&bytes).unwrap_err().to_string();

@@ -7,14 +7,14 @@ use super::{
     wait_for,
 };
 use crate::access::{ADMINISTRATOR, Guarded, signed};
-use crate::harness::{Database, MailServer, POSTGRES, Server, Way, WebhookReceiver, server};
+use crate::harness::{Database, MailServer, POSTGRES, Server, TcpProxy, WebhookReceiver, server};
 
 #[test]
 fn a_killed_node_repeats_the_delivery_with_the_same_id() {
     let [.., address, _] = server(POSTGRES);
-    let (database, way) = (Database::new(), Way::to(address.parse().unwrap()));
+    let (database, proxy) = (Database::new(), TcpProxy::to(address.parse().unwrap()));
     let (git, mail, hook) = (shop(), MailServer::start(), WebhookReceiver::start());
-    let url = format!("database_url={}", database.behind(&way));
+    let url = format!("database_url={}", database.behind(&proxy));
     // Without a public URL, the links in messages would change with the server's port.
     let options = options(&mail, "tls", &[LOOPBACK, &url, "http.public_url=http://localhost"]);
     let data = tempfile::tempdir().unwrap();

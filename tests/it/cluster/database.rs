@@ -6,22 +6,22 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use super::{SOON, found, repositories, results};
-use crate::harness::{Cluster, Database, POSTGRES, Request, Way, free_address, server};
+use crate::harness::{Cluster, Database, POSTGRES, Request, TcpProxy, free_address, server};
 
 /// Longest time for a request while the database does not respond.
 const BOUND: Duration = Duration::from_secs(28);
 
 /// Creates a database and an interruptible connection to it.
-fn database() -> (Database, Way, String) {
+fn database() -> (Database, TcpProxy, String) {
     let [.., server, _] = server(POSTGRES);
-    let (database, way) = (Database::new(), Way::to(server.parse().unwrap()));
-    let setting = format!("database_url={}", database.behind(&way));
-    (database, way, setting)
+    let (database, proxy) = (Database::new(), TcpProxy::to(server.parse().unwrap()));
+    let setting = format!("database_url={}", database.behind(&proxy));
+    (database, proxy, setting)
 }
 
 #[test]
 fn nodes_answer_and_restore_while_the_database_is_away() {
-    let (_database, way, setting) = database();
+    let (_database, proxy, setting) = database();
     let mut cluster = Cluster::start(3, &[SOON, &setting]);
     cluster.settled(0, 3);
     let repositories = repositories(4);
@@ -32,7 +32,7 @@ fn nodes_answer_and_restore_while_the_database_is_away() {
     let wanted = found(&ask(&cluster, 0));
     assert_eq!(wanted.len(), 3);
 
-    way.cut();
+    proxy.cut();
     let add = |cluster: &Cluster, node: usize| {
         let body = json!({"url": repositories[3].url()});
         Request::new("POST", "/api/v1/repos").json(&body).send(cluster.nodes[node].http)
@@ -52,7 +52,7 @@ fn nodes_answer_and_restore_while_the_database_is_away() {
         assert!(!metrics.text().contains("state=\"ready\""), "{}", metrics.text());
         add(&cluster, node).assert_problem(503, "catalog-unavailable");
     }
-    way.mend();
+    proxy.reconnect();
     cluster.wait_until("settled with the database", || ask(&cluster, 0)["complete"] == true);
     for node in 0..3 {
         cluster.uploaded(node);
@@ -68,7 +68,7 @@ fn nodes_answer_and_restore_while_the_database_is_away() {
         .filter(|shard| shard["owner"] == cluster.nodes[victim].name.as_str())
         .map(|shard| shard["shard"].as_u64().unwrap() as usize)
         .collect();
-    way.cut();
+    proxy.cut();
     cluster.kill(victim);
     cluster.wait_until("searched", || {
         let shards = shards(&cluster);
@@ -96,7 +96,7 @@ fn nodes_answer_and_restore_while_the_database_is_away() {
     });
     assert_eq!(cluster.get(victim, "/livez").status, 200);
 
-    way.mend();
+    proxy.reconnect();
     cluster.opened(victim);
     cluster.settled(via, 3);
     cluster.wait_until("complete", || ask(&cluster, via)["complete"] == true);
@@ -107,7 +107,7 @@ fn nodes_answer_and_restore_while_the_database_is_away() {
 
 #[test]
 fn requests_end_while_the_database_is_silent_and_connections_work_again_afterwards() {
-    let (_database, way, setting) = database();
+    let (_database, proxy, setting) = database();
     let cluster = Cluster::start(2, &[SOON, &setting]);
     cluster.settled(0, 2);
     let repositories = repositories(2);
@@ -119,7 +119,7 @@ fn requests_end_while_the_database_is_silent_and_connections_work_again_afterwar
         Request::new("POST", "/api/v1/repos").json(&body).send(cluster.nodes[node].http)
     };
 
-    way.silence();
+    proxy.stall();
     std::thread::scope(|scope| {
         for node in 0..2 {
             let refused = move || {
@@ -140,7 +140,7 @@ fn requests_end_while_the_database_is_silent_and_connections_work_again_afterwar
         }
     });
 
-    way.mend();
+    proxy.reconnect();
     for node in 0..2 {
         let begun = Instant::now();
         cluster.wait_until("added", || add(node).status == 202);
@@ -151,14 +151,14 @@ fn requests_end_while_the_database_is_silent_and_connections_work_again_afterwar
 
 #[test]
 fn an_owner_that_is_paused_in_a_transaction_does_not_keep_its_shard() {
-    let (database, _way, setting) = database();
+    let (database, _proxy, setting) = database();
     let cluster = Cluster::start(3, &[SOON, &setting]);
     cluster.settled(0, 3);
     let repositories = repositories(1);
     let added = cluster.add(0, &repositories[0].url());
     let ask = |node| cluster.search(node, "haystack count:all", "").json();
     let wanted = found(&ask(0));
-    cluster.at_rest(1);
+    cluster.wait_for_backups(1);
 
     // The owner has locked the row of its shard and waits for the table of jobs.
     let owner = cluster.owner_of(0, "owner/repository0");

@@ -61,7 +61,7 @@ fn a_node_whose_map_is_old_asks_the_new_owner() {
 }
 
 #[test]
-fn more_forwards_than_may_be_are_refused() {
+fn forwards_beyond_the_limit_are_refused() {
     let git = &repositories(1)[0];
     let (cluster, [_, via, other]) = with_repository(git, &[SOON, "cluster.concurrent_forwards=1"]);
     let sync = "/api/v1/repos/owner%2Frepository0/sync";

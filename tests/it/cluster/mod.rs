@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::harness::{Cluster, Git, Request, escape, substance};
+use crate::harness::{Cluster, Git, Request, comparable_answer, escape};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Shorter than the default of ten seconds, to make the tests faster.
@@ -87,7 +87,7 @@ fn any_node_answers_and_a_killed_one_is_replaced() {
     assert_eq!(before["stats"]["documentCount"]["value"], 6, "{before}");
     assert_eq!(before["stats"]["shards"]["answered"], 12, "{before}");
     for node in 1..3 {
-        assert_eq!(substance(&ask(node, query)), substance(&before));
+        assert_eq!(comparable_answer(&ask(node, query)), comparable_answer(&before));
     }
     // Every node logs its part of a search under the request id that the client sent.
     const TRACE: &str = "0af7651916cd43dd8448eb211c80319c";
@@ -109,7 +109,7 @@ fn any_node_answers_and_a_killed_one_is_replaced() {
     assert_eq!(definitions["results"][0]["repository"], "owner/repository3", "{definitions}");
 
     // Kills the owner of the first repository.
-    cluster.at_rest(repositories.len());
+    cluster.wait_for_backups(repositories.len());
     let victim = cluster.owner_of(0, "owner/repository0");
     let via = (victim + 1) % 3;
     cluster.signal(victim, "-KILL");
@@ -125,7 +125,11 @@ fn any_node_answers_and_a_killed_one_is_replaced() {
     cluster.settled(via, 2);
     let after = ask(via, query);
     assert_eq!(after["complete"], true, "{after}");
-    assert_eq!(substance(&after), substance(&before), "what was found before is found after");
+    assert_eq!(
+        comparable_answer(&after),
+        comparable_answer(&before),
+        "what was found before is found after"
+    );
     assert_ne!(cluster.owner_of(via, "owner/repository0"), victim);
 
     // The new owners restore mirrors from the bundles that the dead node uploaded to cold storage.
@@ -176,7 +180,7 @@ fn with_copies_of_shards_no_answer_misses_anything_when_a_node_is_killed() {
     std::thread::scope(|scope| {
         let asking = scope.spawn(|| {
             while !is_over.load(Ordering::Acquire) {
-                assert_eq!(substance(&ask()), substance(&before));
+                assert_eq!(comparable_answer(&ask()), comparable_answer(&before));
                 asked.fetch_add(1, Ordering::AcqRel);
             }
         });
@@ -192,7 +196,7 @@ fn with_copies_of_shards_no_answer_misses_anything_when_a_node_is_killed() {
         settled.unwrap();
     });
     assert_ne!(cluster.owner_of(via, "owner/repository0"), victim);
-    assert_eq!(substance(&ask()), substance(&before));
+    assert_eq!(comparable_answer(&ask()), comparable_answer(&before));
     cluster.wait_for(via, "copied to the nodes that are left", |status| {
         status["nodes"].as_array().unwrap().iter().all(|node| {
             let shards = |key: &str| node[key].as_u64().unwrap();
@@ -203,7 +207,7 @@ fn with_copies_of_shards_no_answer_misses_anything_when_a_node_is_killed() {
 }
 
 #[test]
-fn a_node_that_was_paused_answers_nothing_old_when_it_goes_on() {
+fn a_resumed_node_returns_no_stale_results() {
     let repositories = repositories(2);
     let cluster = Cluster::start(3, &[SOON]);
     cluster.settled(0, 3);
@@ -211,7 +215,7 @@ fn a_node_that_was_paused_answers_nothing_old_when_it_goes_on() {
         cluster.add_whole(0, &git.url());
     }
     // All nodes share one SQLite file. A node that is paused during a write would block the others.
-    cluster.at_rest(repositories.len());
+    cluster.wait_for_backups(repositories.len());
     let paused = cluster.owner_of(0, "owner/repository0");
     let via = (paused + 1) % 3;
     cluster.signal(paused, "-STOP");
@@ -239,7 +243,7 @@ fn a_node_that_was_paused_answers_nothing_old_when_it_goes_on() {
 }
 
 #[test]
-fn what_a_silent_node_was_asked_for_is_found_where_it_went_meanwhile() {
+fn a_search_follows_the_shards_of_a_silent_node_to_their_new_owners() {
     let repositories = repositories(4);
     // Searches wait longer for a node than it takes to replace it.
     let cluster = Cluster::start(3, &[SOON, "cluster.peer_timeout_ms=7000"]);
@@ -318,5 +322,5 @@ fn a_cluster_goes_on_after_it_was_stopped_as_a_whole() {
     let cluster = Cluster::start_in(folder.path().to_owned(), 3, &[]);
     cluster.settled(0, 3);
     let after = cluster.search(0, "haystack count:all", "").json();
-    assert_eq!(substance(&after), substance(&before));
+    assert_eq!(comparable_answer(&after), comparable_answer(&before));
 }

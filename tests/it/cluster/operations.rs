@@ -122,7 +122,7 @@ fn shards_are_moved_pinned_and_balanced() {
 }
 
 #[test]
-fn a_move_that_does_not_get_on_is_given_up_by_hand() {
+fn an_operator_cancels_a_stuck_move() {
     let cluster = Cluster::start(3, &["cluster.heartbeat_timeout_seconds=120"]);
     let status = cluster.settled(0, 3);
     let leader = status["raft"]["leader"].as_str().unwrap();
@@ -144,7 +144,7 @@ fn a_move_that_does_not_get_on_is_given_up_by_hand() {
 }
 
 #[test]
-fn shards_move_by_themselves() {
+fn shards_are_rebalanced_automatically() {
     let cluster = Cluster::start(3, &[SOON]);
     cluster.settled(0, 3);
     let first = shards(&cluster, 0);
@@ -415,7 +415,7 @@ fn a_node_that_is_slow_is_suspected_and_a_drain_does_not_wait_for_it_longer_than
 }
 
 #[test]
-fn handing_over_and_answering_have_one_limit_together() {
+fn draining_and_open_requests_share_one_time_limit() {
     let settings = ["cluster.heartbeat_timeout_seconds=120", "http.shutdown_timeout_seconds=8"];
     let mut cluster = Cluster::start(2, &settings);
     cluster.settled(0, 2);

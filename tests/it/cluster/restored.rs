@@ -42,7 +42,7 @@ fn recovers(order: Order) {
     cluster.settled(0, 1);
     let git = Git::with_files("repository", &[("a.txt", TEXT.as_bytes())]);
     cluster.add_whole(0, &git.url());
-    cluster.at_rest(1);
+    cluster.wait_for_backups(1);
     cluster.kill(0);
     copy(&cold, &backup);
     fs::remove_dir_all(backup.join("shards")).unwrap();

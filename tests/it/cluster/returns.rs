@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::{SOON, found, give, repositories};
-use crate::harness::{Cluster, Request, Stray, run};
+use crate::harness::{Cluster, ExtraNode, Request, run};
 
 const QUERY: &str = "(needle_0 OR changed_meanwhile) count:all";
 
@@ -100,7 +100,7 @@ fn all_nodes_have_their_share_of_shards_after_a_rolling_restart() {
 }
 
 #[test]
-fn a_node_that_is_back_is_ready_when_it_knows_whom_to_ask() {
+fn a_restarted_node_is_ready_once_it_can_route_searches() {
     let repositories = repositories(6);
     let mut cluster = Cluster::start(3, &[SOON, "cluster.replicas=2"]);
     cluster.settled(0, 3);
@@ -166,7 +166,7 @@ fn of_two_nodes_with_one_name_the_later_one_stays() {
     let mut cluster = Cluster::start(3, &[SOON]);
     cluster.settled(0, 3);
     // Simulates a machine to which the configuration was copied.
-    let later = Stray::start(&cluster, 1, &[]);
+    let later = ExtraNode::start(&cluster, 1, &[]);
     let ended = cluster.ended(1);
     assert_eq!(ended, "exit status: 0", "{}", cluster.log(1));
     let log = cluster.log(1);
@@ -176,11 +176,11 @@ fn of_two_nodes_with_one_name_the_later_one_stays() {
 }
 
 #[test]
-fn a_node_that_ends_late_for_another_one_with_its_name_does_not_make_that_leave() {
+fn a_superseded_node_does_not_drain_its_successor() {
     let mut cluster = Cluster::start(3, &[SOON]);
     cluster.settled(0, 3);
     cluster.signal(1, "-STOP");
-    let later = Stray::start(&cluster, 1, &[]);
+    let later = ExtraNode::start(&cluster, 1, &[]);
     let gossip = &later.facts()["gossip"];
     let is_later = |node: &Value| node["gossip"] == *gossip && node["shardsOwned"] != 0;
     cluster.wait_until("a member", || is_later(&cluster.status(0)["nodes"][1]));
@@ -200,8 +200,8 @@ fn a_second_cluster_on_the_same_cold_storage_says_so_and_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let database = format!("database_url=sqlite://{}/catalog.db", folder.path().display());
     let settings = ["node_name=other-1", "cluster.join=127.0.0.1:9", &database];
-    let stray = Stray::start(&cluster, 0, &settings);
-    let http = stray.facts()["address"].as_str().unwrap().parse().unwrap();
+    let extra_node = ExtraNode::start(&cluster, 0, &settings);
+    let http = extra_node.facts()["address"].as_str().unwrap().parse().unwrap();
     let why = format!(
         "cold storage is that of the cluster {}, which node-1 began at",
         before["clusterId"].as_str().unwrap()

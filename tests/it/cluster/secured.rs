@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair, date_time_ymd};
 
 use super::{SOON, found, repositories};
-use crate::harness::{Cluster, Stray, run};
+use crate::harness::{Cluster, ExtraNode, run};
 
 const NAME: &str = "node.test";
 
@@ -39,7 +39,7 @@ fn certificates_until(folder: &Path, year: i32) -> Vec<String> {
 }
 
 #[test]
-fn nodes_with_certificates_take_calls_of_no_others() {
+fn nodes_refuse_certificates_of_another_authority() {
     let (ours, theirs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let settings = certificates(ours.path());
     let settings: Vec<&str> = settings.iter().map(String::as_str).chain([SOON]).collect();
@@ -59,9 +59,9 @@ fn nodes_with_certificates_take_calls_of_no_others() {
     let settings = certificates(theirs.path());
     let settings: Vec<&str> =
         settings.iter().map(String::as_str).chain(["node_name=stray"]).collect();
-    let stray = Stray::start(&cluster, 2, &settings);
+    let extra_node = ExtraNode::start(&cluster, 2, &settings);
     cluster.wait_until("told", || {
-        let log = stray.log();
+        let log = extra_node.log();
         log.contains("is older than that of other nodes") && log.contains("certificate")
     });
     let status = cluster.status(0);
@@ -70,7 +70,7 @@ fn nodes_with_certificates_take_calls_of_no_others() {
         status["reasons"].to_string().contains("stray is alive, but does not answer calls")
     });
     assert_eq!(found(&cluster.search(0, "haystack count:all", "").json()), wanted);
-    drop(stray);
+    drop(extra_node);
     cluster.start_again(2);
     cluster.settled(0, 3);
     cluster.wait_until("ready", || cluster.get(2, "/readyz").status == 200);
@@ -115,7 +115,7 @@ fn renewed_certificates_and_authorities_are_used_without_a_restart() {
 }
 
 #[test]
-fn off_loopback_there_is_no_node_without_a_key() {
+fn a_node_beyond_loopback_needs_a_cluster_key() {
     let cluster = Cluster::start(1, &[]);
     for (setting, address) in [("cluster.listen", "0.0.0.0:0"), ("cluster.gossip", "0.0.0.0:0")] {
         let folder = tempfile::tempdir().unwrap();

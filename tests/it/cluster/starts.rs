@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use crate::harness::{
-    Cluster, POSTGRES, Reply, Request, S3, Stray, Way, aeterna, free_address, run, server,
+    Cluster, ExtraNode, POSTGRES, Reply, Request, S3, TcpProxy, aeterna, free_address, run, server,
 };
 
 /// Starts the first node of a new cluster, in an empty prefix of the S3 server behind `s3`.
-fn founder(cluster: &Cluster, http: SocketAddr, s3: &Way, database: &str) -> Stray {
+fn founder(cluster: &Cluster, http: SocketAddr, s3: &TcpProxy, database: &str) -> ExtraNode {
     let [key, secret, _, bucket] = server(S3);
     let settings = [
         format!("listen={http}"),
@@ -20,7 +20,7 @@ fn founder(cluster: &Cluster, http: SocketAddr, s3: &Way, database: &str) -> Str
         "cold_storage.region=us-east-1".to_owned(),
         format!("database_url={database}"),
     ];
-    Stray::begin(cluster, 0, &settings.each_ref().map(String::as_str), (&key, &secret))
+    ExtraNode::begin(cluster, 0, &settings.each_ref().map(String::as_str), (&key, &secret))
 }
 
 /// Waits until a node reports that it is not ready, with this reason.
@@ -45,7 +45,7 @@ fn a_node_that_waits_for_cold_storage_says_so_and_stops_when_it_is_asked_to() {
         &endpoint,
     ];
     for signal in ["-TERM", "call"] {
-        let mut stray = Stray::begin(&cluster, 0, &settings, ("some", "one"));
+        let mut extra_node = ExtraNode::begin(&cluster, 0, &settings, ("some", "one"));
         let get = |path: &str| Request::new("GET", path).try_send(http);
         let waits = "waits for cold storage, which says which cluster this is";
         cluster.wait_until("waiting", || {
@@ -60,9 +60,9 @@ fn a_node_that_waits_for_cold_storage_says_so_and_stops_when_it_is_asked_to() {
             "call" => {
                 assert_eq!(Request::new("POST", "/internal/shutdown").send(http).status, 204);
             }
-            signal => stray.signal(signal),
+            signal => extra_node.signal(signal),
         }
-        assert_eq!(stray.ended(), Some(0), "{}", stray.log());
+        assert_eq!(extra_node.ended(), Some(0), "{}", extra_node.log());
     }
 }
 
@@ -70,21 +70,21 @@ fn a_node_that_waits_for_cold_storage_says_so_and_stops_when_it_is_asked_to() {
 fn a_node_that_has_waited_for_cold_storage_begins_when_it_is_there() {
     let cluster = Cluster::start(1, &[]);
     let [.., address, _] = server(S3);
-    let (http, s3) = (free_address(), Way::to(address.parse().unwrap()));
+    let (http, s3) = (free_address(), TcpProxy::to(address.parse().unwrap()));
     s3.cut();
     let folder = tempfile::tempdir().unwrap();
     let database = format!("sqlite://{}/catalog.db", folder.path().display());
-    let mut stray = founder(&cluster, http, &s3, &database);
+    let mut extra_node = founder(&cluster, http, &s3, &database);
     waits(&cluster, http, "waits for cold storage");
-    assert!(stray.facts().is_null(), "it says that it is open: {}", stray.facts());
-    s3.mend();
+    assert!(extra_node.facts().is_null(), "it says that it is open: {}", extra_node.facts());
+    s3.reconnect();
     let ready = || Request::new("GET", "/readyz").try_send(http);
     cluster.wait_until("ready", || ready().is_ok_and(|ready| ready.status == 200));
-    assert_eq!(stray.facts()["address"], http.to_string());
+    assert_eq!(extra_node.facts()["address"], http.to_string());
     let search = Request::new("GET", "/api/v1/search?q=needle").send(http);
     assert_eq!(search.status, 200, "{}", search.text());
-    stray.signal("-TERM");
-    assert_eq!(stray.ended(), Some(0), "{}", stray.log());
+    extra_node.signal("-TERM");
+    assert_eq!(extra_node.ended(), Some(0), "{}", extra_node.log());
 }
 
 #[test]
@@ -92,12 +92,12 @@ fn a_node_waits_for_one_thing_after_another_and_ends_when_it_is_asked_to() {
     let cluster = Cluster::start(1, &[]);
     let [.., address, _] = server(S3);
     for by_call in [false, true] {
-        let (http, s3) = (free_address(), Way::to(address.parse().unwrap()));
+        let (http, s3) = (free_address(), TcpProxy::to(address.parse().unwrap()));
         s3.cut();
         let database = format!("postgres://someone:secret@{}/some", free_address());
-        let mut stray = founder(&cluster, http, &s3, &database);
+        let mut extra_node = founder(&cluster, http, &s3, &database);
         waits(&cluster, http, "waits for cold storage");
-        s3.mend();
+        s3.reconnect();
         waits(&cluster, http, "waits for the database");
         let ready = Request::new("GET", "/readyz").send(http);
         let problem = ready.assert_problem(503, "not-ready");
@@ -106,10 +106,14 @@ fn a_node_waits_for_one_thing_after_another_and_ends_when_it_is_asked_to() {
         assert_eq!(Request::new("GET", "/livez").send(http).status, 200);
         match by_call {
             true => assert_eq!(Request::new("POST", "/internal/shutdown").send(http).status, 204),
-            false => stray.signal("-TERM"),
+            false => extra_node.signal("-TERM"),
         }
-        assert_eq!(stray.ended(), Some(0), "{}", stray.log());
-        assert!(stray.log().contains("finished waiting for cold storage"), "{}", stray.log());
+        assert_eq!(extra_node.ended(), Some(0), "{}", extra_node.log());
+        assert!(
+            extra_node.log().contains("finished waiting for cold storage"),
+            "{}",
+            extra_node.log()
+        );
     }
 }
 

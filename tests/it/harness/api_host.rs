@@ -33,7 +33,7 @@ impl ApiHost {
     }
 
     /// Sets the answer for a path. An answer for a path with a query takes precedence.
-    pub fn tell(&self, target: &str, status: u16, header: &str, body: Value) {
+    pub fn set_answer(&self, target: &str, status: u16, header: &str, body: Value) {
         self.answers.lock().unwrap().insert(target.to_owned(), (status, header.to_owned(), body));
     }
 

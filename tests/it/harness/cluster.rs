@@ -200,7 +200,7 @@ impl Cluster {
 
     /// Waits until cold storage has this many mirrors, and all commits.
     #[track_caller]
-    pub fn at_rest(&self, repositories: usize) {
+    pub fn wait_for_backups(&self, repositories: usize) {
         let mirrors = self.path.join("cold/mirrors");
         let has_manifest = |mirror: std::fs::DirEntry| {
             let manifests = std::fs::read_dir(mirror.path().join("manifests"));
@@ -370,7 +370,7 @@ impl Drop for Cluster {
 ///
 /// On a busy machine, the catalog may be too slow to report the state of new copies. The note about that is removed,
 /// too.
-pub fn substance(answer: &Value) -> Value {
+pub fn comparable_answer(answer: &Value) -> Value {
     let mut answer = answer.clone();
     let stats = answer["stats"].as_object_mut().unwrap();
     stats.remove("durationMs");

@@ -66,7 +66,7 @@ impl GitHost {
 
     /// Sets or removes the API's answer for a path. Further pages of a list have paths that end in `?page=` and their
     /// number.
-    pub fn tell(&self, path: &str, document: Option<Value>) {
+    pub fn set_answer(&self, path: &str, document: Option<Value>) {
         let documents = &mut self.state.lock().unwrap().documents;
         match document {
             Some(document) => drop(documents.insert(path.to_owned(), document)),

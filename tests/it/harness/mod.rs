@@ -3,6 +3,7 @@
 mod api_host;
 mod cluster;
 mod collector;
+mod extra_node;
 mod git;
 mod git_host;
 mod http;
@@ -11,14 +12,14 @@ mod redis;
 mod remote;
 mod server;
 mod servers;
-mod stray;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 pub use api_host::ApiHost;
-pub use cluster::{Cluster, substance};
+pub use cluster::{Cluster, comparable_answer};
 pub use collector::{Collector, Span};
+pub use extra_node::ExtraNode;
 pub use git::Git;
 pub use git_host::{GitHost, SshHost};
 pub use http::{Reply, Request, connection, escape, request_without_end};
@@ -26,8 +27,7 @@ pub use receivers::{MailServer, Posted, WebhookReceiver, python};
 pub use redis::{Redis, RedisCluster};
 pub use remote::Remote;
 pub use server::{SETTLED, Server, ServerOptions, wait_until_whole};
-pub use servers::{AWS, Database, POSTGRES, S3, VAULT, Way, free_address, server};
-pub use stray::Stray;
+pub use servers::{AWS, Database, POSTGRES, S3, TcpProxy, VAULT, free_address, server};
 
 /// Returns the path of the binary: `AETERNA_BIN`, or the one that `cargo build` puts beside the tests.
 pub fn binary() -> PathBuf {

@@ -38,7 +38,7 @@ pub fn server(variable: &str) -> [String; 4] {
 }
 
 /// A TCP proxy to a server that can close or stall connections.
-pub struct Way {
+pub struct TcpProxy {
     pub address: SocketAddr,
     state: Arc<Mutex<State>>,
 }
@@ -51,7 +51,7 @@ struct State {
     silent: Arc<AtomicBool>,
 }
 
-impl Way {
+impl TcpProxy {
     pub fn to(server: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
@@ -85,12 +85,12 @@ impl Way {
     }
 
     /// Stalls all open connections without closing them.
-    pub fn silence(&self) {
+    pub fn stall(&self) {
         self.state.lock().unwrap().silent.store(true, Ordering::SeqCst);
     }
 
     /// Forwards new connections again.
-    pub fn mend(&self) {
+    pub fn reconnect(&self) {
         let state = &mut *self.state.lock().unwrap();
         state.is_cut = false;
         state.silent = Arc::default();
@@ -137,9 +137,9 @@ impl Database {
     }
 
     /// Returns the database's URL through a proxy.
-    pub fn behind(&self, way: &Way) -> String {
+    pub fn behind(&self, proxy: &TcpProxy) -> String {
         let [.., server, _] = server(POSTGRES);
-        self.url.replace(&format!("@{server}/"), &format!("@{}/", way.address))
+        self.url.replace(&format!("@{server}/"), &format!("@{}/", proxy.address))
     }
 
     pub fn session(&self) -> Session<'_> {

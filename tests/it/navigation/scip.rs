@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{places, target};
 use crate::harness::{
-    Cluster, Database, Git, POSTGRES, Reply, Request, Server, ServerOptions, Way, server,
+    Cluster, Database, Git, POSTGRES, Reply, Request, Server, ServerOptions, TcpProxy, server,
 };
 use crate::web::page;
 
@@ -217,9 +217,9 @@ fn bad_uploads_are_refused(server: &Server) {
 #[test]
 fn every_node_of_a_cluster_answers_with_an_index() {
     let [.., address, _] = server(POSTGRES);
-    let (database, way) = (Database::new(), Way::to(address.parse().unwrap()));
+    let (database, proxy) = (Database::new(), TcpProxy::to(address.parse().unwrap()));
     let git = shop();
-    let cluster = Cluster::start(2, &[&format!("database_url={}", database.behind(&way))]);
+    let cluster = Cluster::start(2, &[&format!("database_url={}", database.behind(&proxy))]);
     cluster.settled(0, 2);
     cluster.add_whole(0, &git.url());
     let other = 1 - cluster.owner_of(0, "owner/shop");

@@ -19,12 +19,12 @@ fn variable(name: &str) -> String {
 }
 
 #[track_caller]
-fn travel(journey: &str, server: &Server, values: &[&str]) {
-    travel_from(&server.url(), journey, values);
+fn run_journey(journey: &str, server: &Server, values: &[&str]) {
+    run_journey_at(&server.url(), journey, values);
 }
 
 #[track_caller]
-fn travel_from(url: &str, journey: &str, values: &[&str]) {
+fn run_journey_at(url: &str, journey: &str, values: &[&str]) {
     run_script("journeys.mjs", &[&[journey, url], values].concat());
 }
 
@@ -60,20 +60,20 @@ fn many_files() -> Git {
 fn results_appear_while_typing_and_stay_on_the_way_back() {
     let (git, server) = (many_files(), Server::start());
     server.add_whole(&git.url());
-    travel("search", &server, &[]);
-    travel("late", &server, &[]);
-    travel("completion", &server, &[]);
-    travel("matches", &server, &[]);
-    travel("file", &server, &["/r/owner/shop/-/file/src/m1.rs"]);
+    run_journey("search", &server, &[]);
+    run_journey("late", &server, &[]);
+    run_journey("completion", &server, &[]);
+    run_journey("matches", &server, &[]);
+    run_journey("file", &server, &["/r/owner/shop/-/file/src/m1.rs"]);
 }
 
 #[test]
 fn queries_are_typed_and_results_are_narrowed_in_a_browser() {
     let (git, server) = (many_files(), Server::start());
     server.add_whole(&git.url());
-    travel("typing", &server, &[]);
-    travel("results", &server, &[]);
-    travel("preview", &server, &[]);
+    run_journey("typing", &server, &[]);
+    run_journey("results", &server, &[]);
+    run_journey("preview", &server, &[]);
 }
 
 #[test]
@@ -81,15 +81,15 @@ fn results_appear_while_typing_below_a_path() {
     let public = ServerOptions::set(&["http.public_url=https://example.com/code"]);
     let (git, server) = (many_files(), Server::start_with(&public));
     server.add_whole(&git.url());
-    travel_from(&format!("{}/code/", server.url()), "search", &[]);
+    run_journey_at(&format!("{}/code/", server.url()), "search", &[]);
 }
 
 #[test]
 fn a_search_in_a_set_is_saved_in_a_browser() {
     let (git, server) = (shop(), Server::start());
     server.add_whole(&git.url());
-    travel("saved", &server, &[]);
-    travel("barriers", &server, &["/saved", "/sets", "/sets/edit?name=stores"]);
+    run_journey("saved", &server, &[]);
+    run_journey("barriers", &server, &["/saved", "/sets", "/sets/edit?name=stores"]);
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn a_request_is_approved_in_a_browser() {
     let words = ["request", "create", &git.url(), "--reason", "needed", "--json"];
     let request: serde_json::Value = serde_json::from_str(&guarded.cli(&ann, &words)).unwrap();
     let page = format!("/requests/{}", request["id"].as_str().unwrap());
-    travel("token", &guarded.server, &[&guarded.token("lee", "lead"), &page]);
+    run_journey("token", &guarded.server, &[&guarded.token("lee", "lead"), &page]);
 }
 
 #[test]
@@ -115,11 +115,11 @@ fn people_sign_in_through_their_provider() {
     let secret = format!("openid.client_secret_file={}", secret.path().display());
     let settings: Vec<&str> = settings.iter().map(String::as_str).chain([&*secret]).collect();
     let server = Server::start_with(&ServerOptions::set(&settings));
-    travel("provider", &server, &[]);
+    run_journey("provider", &server, &[]);
 }
 
 #[test]
-fn pages_have_no_barriers() {
+fn pages_are_accessible() {
     let (git, server) = (shop(), Server::start());
     server.add_whole(&git.url());
     let pages = [
@@ -140,14 +140,14 @@ fn pages_have_no_barriers() {
         "/r/owner/shop/-/history/src/cart.rs",
         "/nothing",
     ];
-    travel("barriers", &server, &pages);
+    run_journey("barriers", &server, &pages);
 }
 
 #[test]
-fn pages_of_administrators_have_no_barriers() {
+fn pages_of_administrators_are_accessible() {
     let (git, guarded) = (shop(), Guarded::start());
     let ann = guarded.token("ann", "developer");
     guarded.cli(&ann, &["request", "create", &git.url(), "--reason", "needed"]);
     let pages = ["/requests", "/tokens", "/credentials", "/policies", "/audit"];
-    travel("barriers", &guarded.server, &[&[ADMINISTRATOR], &pages[..]].concat());
+    run_journey("barriers", &guarded.server, &[&[ADMINISTRATOR], &pages[..]].concat());
 }

@@ -175,7 +175,7 @@ fn a_file_links_to_its_connected_forge() {
 }
 
 #[test]
-fn a_long_file_is_small_on_the_way() {
+fn the_response_for_a_long_file_is_small() {
     let function = |at: u32| {
         let factor = at.wrapping_mul(2_654_435_761);
         format!(

@@ -54,7 +54,7 @@ pub struct Host {
     /// Number of calls that will fail.
     failures: Mutex<u32>,
     at_once: Mutex<(usize, usize)>,
-    serves_on: bool,
+    has_replicas: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -73,13 +73,13 @@ impl Host {
             gate: watch::Sender::new(true),
             failures: Mutex::default(),
             at_once: Mutex::default(),
-            serves_on: false,
+            has_replicas: false,
         }
     }
 
     /// Makes the host keep replicas, and serve a handed-over shard until it is released.
-    pub fn that_serves_on(mut self) -> Self {
-        self.serves_on = true;
+    pub fn with_replicas(mut self) -> Self {
+        self.has_replicas = true;
         self
     }
 
@@ -190,7 +190,7 @@ impl ShardHost for Host {
 
     async fn replicate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
         self.may_fail()?;
-        if self.serves_on {
+        if self.has_replicas {
             let stored = self.cold.shards.lock().unwrap().get(&shard).copied().unwrap_or_default();
             let copy = Open { epoch, state: HostedState::Replica, writes: stored.writes };
             self.held.lock().unwrap().insert(shard, copy);
@@ -200,7 +200,7 @@ impl ShardHost for Host {
     }
 
     async fn hand_over(&self, shard: ShardId) -> Result<(), HostError> {
-        if !self.serves_on {
+        if !self.has_replicas {
             return self.release(shard, true).await;
         }
         self.may_fail()?;

@@ -187,7 +187,7 @@ impl Nodes {
         self.seed.get_or_insert(membership.address());
         let view = GossipAdapter::new(&membership, 900);
         let router = Router::new(name(number), CLUSTER, self.shards, view.clone(), peers.clone());
-        let host = Arc::new(Host::new(name(number), &self.cold).that_serves_on());
+        let host = Arc::new(Host::new(name(number), &self.cold).with_replicas());
         let config = SupervisorConfig {
             rules: self.rules.clone(),
             tick: Duration::from_millis(50),

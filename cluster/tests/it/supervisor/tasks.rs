@@ -70,7 +70,7 @@ async fn a_node_serves_the_shards_it_owns() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn few_are_restored_at_once_and_the_smallest_first() {
+async fn restores_are_limited_and_begin_with_the_smallest_shard() {
     let fake = Fake::that_follows(2, 5);
     (0..5).for_each(|shard| fake.assign(shard, 0));
     let sizes = [50, 10, 40, 20, 30];
@@ -121,10 +121,10 @@ async fn failed_steps_are_retried_with_backoff() {
 
 #[tokio::test(start_paused = true)]
 async fn a_shard_that_moves_is_uploaded_before_its_owner_changes() {
-    for serves_on in [false, true] {
+    for has_replicas in [false, true] {
         let fake = Fake::that_follows(2, 1);
         fake.assign(0, 0);
-        let node = start(fake, |host| if serves_on { host.that_serves_on() } else { host });
+        let node = start(fake, |host| if has_replicas { host.with_replicas() } else { host });
         node.until("it is served", |node| node.serves(&[(0, 1)])).await;
         node.host.write(ShardId(0));
         let (shard, seen) = (ShardId(0), Epoch(1));
@@ -161,7 +161,7 @@ async fn the_next_owner_copies_a_shard_and_reports_it() {
     for makes_copies in [false, true] {
         let fake = Fake::that_follows(2, 1);
         fake.assign(0, 1);
-        let node = start(fake, |host| if makes_copies { host.that_serves_on() } else { host });
+        let node = start(fake, |host| if makes_copies { host.with_replicas() } else { host });
         node.host.fail(2);
         let (shard, seen) = (ShardId(0), Epoch(1));
         node.fake.apply(Command::BeginMove { shard, seen, to: name(0) });
@@ -185,7 +185,7 @@ async fn replicas_come_and_go_with_the_map() {
     for (shard, owner) in [(0, 1), (1, 1)] {
         fake.assign(shard, owner);
     }
-    let node = start(fake, |host| host.that_serves_on());
+    let node = start(fake, |host| host.with_replicas());
     let replicate = |replicas: &[u64]| {
         let (shard, seen) = (ShardId(0), Epoch(1));
         let replicas = replicas.iter().map(|number| name(*number)).collect();
@@ -210,7 +210,7 @@ async fn a_shard_is_not_handed_to_a_dead_node() {
     let fake = Fake::that_follows(3, 1);
     fake.assign(0, 0);
     fake.see(2, |peer| peer.liveness = Liveness::Dead);
-    let node = start(fake, |host| host.that_serves_on());
+    let node = start(fake, |host| host.with_replicas());
     node.until("it is served", |node| node.serves(&[(0, 1)])).await;
     let (shard, seen) = (ShardId(0), Epoch(1));
     node.fake.apply(Command::BeginMove { shard, seen, to: name(2) });
@@ -222,10 +222,10 @@ async fn a_shard_is_not_handed_to_a_dead_node() {
 
 #[tokio::test(start_paused = true)]
 async fn the_owner_writes_again_after_a_cancelled_move() {
-    for serves_on in [false, true] {
+    for has_replicas in [false, true] {
         let fake = Fake::that_follows(2, 1);
         fake.assign(0, 0);
-        let node = start(fake, |host| if serves_on { host.that_serves_on() } else { host });
+        let node = start(fake, |host| if has_replicas { host.with_replicas() } else { host });
         node.until("it is served", |node| node.serves(&[(0, 1)])).await;
         // Without a leader, the move cannot end.
         *node.fake.leader.lock().unwrap() = None;
@@ -233,7 +233,7 @@ async fn the_owner_writes_again_after_a_cancelled_move() {
         node.fake.apply(Command::BeginMove { shard, seen, to: name(1) });
         node.fake.apply(Command::Copied { shard, seen });
         node.until("it is handed over", |node| node.host.serving().is_empty()).await;
-        assert_eq!(node.host.held().len(), usize::from(serves_on));
+        assert_eq!(node.host.held().len(), usize::from(has_replicas));
         node.fake.apply(Command::AbortMove { shard, seen });
         node.until("it is served again", |node| node.serves(&[(0, 1)])).await;
         assert_eq!(node.host.held()[0].state, HostedState::Serving);
@@ -353,7 +353,7 @@ async fn a_node_rejoins_when_it_learns_of_its_earlier_departure() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leave_that_is_agreed_on_after_the_restart_comes_before_the_return() {
+async fn a_node_rejoins_after_a_departure_that_is_committed_late() {
     let fake = Fake::that_follows(2, 1);
     let node = start(fake, |host| host);
     // The node announces its return even if its map does not show its departure, which may still be uncommitted.

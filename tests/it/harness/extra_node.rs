@@ -7,19 +7,19 @@ use tempfile::TempDir;
 
 use super::{Cluster, send_signal};
 
-pub struct Stray {
+pub struct ExtraNode {
     child: Child,
     folder: TempDir,
 }
 
-impl Stray {
+impl ExtraNode {
     /// Starts a node with the configuration of a node of the cluster, but with another disk and address, and waits
     /// until it listens.
     pub fn start(cluster: &Cluster, node: usize, settings: &[&str]) -> Self {
         // Without a key, the node would send no requests to cold storage.
-        let stray = Self::begin(cluster, node, settings, ("some", "one"));
-        cluster.wait_until("open", || !stray.facts().is_null());
-        stray
+        let extra_node = Self::begin(cluster, node, settings, ("some", "one"));
+        cluster.wait_until("open", || !extra_node.facts().is_null());
+        extra_node
     }
 
     /// Starts a node with a key and a secret for cold storage, without waiting until it listens.
@@ -60,7 +60,7 @@ impl Stray {
     }
 }
 
-impl Drop for Stray {
+impl Drop for ExtraNode {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
