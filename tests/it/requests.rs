@@ -3,18 +3,14 @@
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use tempfile::NamedTempFile;
 
+use crate::access::{ADMINISTRATOR, Guarded};
 use crate::harness::{Cluster, Git, Ran, Reply, Request, Server, ServerOptions, run};
 
-const ADMINISTRATOR: &str = "0123456789abcdef0123456789abcdef";
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A server with sign-in.
-struct Team {
-    server: Server,
-    _token: NamedTempFile,
-}
+struct Team(Guarded);
 
 struct User<'a> {
     server: &'a Server,
@@ -23,23 +19,15 @@ struct User<'a> {
 
 impl Team {
     fn new() -> Self {
-        let token = NamedTempFile::new().unwrap();
-        std::fs::write(token.path(), ADMINISTRATOR).unwrap();
-        let setting = format!("access.administrator_token_file={}", token.path().display());
-        let server =
-            Server::start_with(&ServerOptions::set(&[&setting, "git.allow_local_paths=true"]));
-        Self { server, _token: token }
+        Self(Guarded::start())
     }
 
     fn administrator(&self) -> User<'_> {
-        User { server: &self.server, token: ADMINISTRATOR.to_owned() }
+        User { server: &self.0.server, token: ADMINISTRATOR.to_owned() }
     }
 
     fn user(&self, name: &str, role: &str) -> User<'_> {
-        let words = ["token", "create", "test", "--principal", name, "--role", role];
-        let created = self.administrator().cli(&words);
-        assert_eq!(created.code, 0, "{created:?}");
-        User { server: &self.server, token: created.stdout.trim().to_owned() }
+        User { server: &self.0.server, token: self.0.token("default", name, role) }
     }
 }
 

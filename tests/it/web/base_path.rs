@@ -2,8 +2,8 @@
 
 use tempfile::NamedTempFile;
 
-use super::sign_in::ADMINISTRATOR;
 use super::{PAGES, assert_has, page, shop};
+use crate::access::ADMINISTRATOR;
 use crate::harness::{Reply, Request, Server, ServerOptions};
 
 const PUBLIC: &str = "http.public_url=https://example.com/search/";

@@ -1,7 +1,7 @@
 //! Tests of forms with wrong values, and of the audit page.
 
-use super::sign_in::{ADMINISTRATOR, Guarded};
 use super::{assert_has, shop};
+use crate::access::{ADMINISTRATOR, Guarded};
 use crate::harness::{Reply, escape};
 
 /// Asserts that the error follows the field `id`, and that no other field is marked.
@@ -22,7 +22,7 @@ fn assert_wrong(reply: &Reply, id: &str, error: &str) {
 #[test]
 fn a_wrong_value_is_marked_and_changes_are_named() {
     let (git, guarded) = (shop(), Guarded::start());
-    guarded.cli(ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
+    guarded.output(ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
     let cookie = guarded.sign_in(ADMINISTRATOR);
     let post = |target: &str, form: &str| guarded.send("POST", target, &cookie, form);
     let url = escape(&git.url());

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use super::shop;
-use super::sign_in::{ADMINISTRATOR, Guarded};
+use crate::access::{ADMINISTRATOR, Guarded};
 use crate::harness::{Git, Server, ServerOptions};
 
 /// Environment variables with the path of the browser, and with the folder of the modules that drive it.
@@ -95,11 +95,11 @@ fn a_search_in_a_set_is_saved_in_a_browser() {
 #[test]
 fn a_request_is_approved_in_a_browser() {
     let (git, guarded) = (shop(), Guarded::start());
-    let ann = guarded.token("ann", "developer");
+    let ann = guarded.token("default", "ann", "developer");
     let words = ["request", "create", &git.url(), "--reason", "needed", "--json"];
-    let request: serde_json::Value = serde_json::from_str(&guarded.cli(&ann, &words)).unwrap();
+    let request: serde_json::Value = serde_json::from_str(&guarded.output(&ann, &words)).unwrap();
     let page = format!("/requests/{}", request["id"].as_str().unwrap());
-    run_journey("token", &guarded.server, &[&guarded.token("lee", "lead"), &page]);
+    run_journey("token", &guarded.server, &[&guarded.token("default", "lee", "lead"), &page]);
 }
 
 #[test]
@@ -146,8 +146,8 @@ fn pages_are_accessible() {
 #[test]
 fn pages_of_administrators_are_accessible() {
     let (git, guarded) = (shop(), Guarded::start());
-    let ann = guarded.token("ann", "developer");
-    guarded.cli(&ann, &["request", "create", &git.url(), "--reason", "needed"]);
+    let ann = guarded.token("default", "ann", "developer");
+    guarded.output(&ann, &["request", "create", &git.url(), "--reason", "needed"]);
     let pages = ["/requests", "/tokens", "/credentials", "/policies", "/audit"];
     run_journey("barriers", &guarded.server, &[&[ADMINISTRATOR], &pages[..]].concat());
 }

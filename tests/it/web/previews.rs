@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::journeys::run_script;
-use super::sign_in::{ADMINISTRATOR, Guarded};
 use super::{assert_has, page};
+use crate::access::{ADMINISTRATOR, Guarded};
 use crate::harness::{Git, Server};
 
 /// An image of one pixel.
@@ -198,8 +198,8 @@ fn files_are_shown_in_their_formats() {
 #[test]
 fn documents_are_read_and_a_form_is_corrected_in_a_browser() {
     let (git, guarded) = (documents(), Guarded::start());
-    guarded.cli(ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
-    let operator = guarded.sign_in(&guarded.token("olga", "operator"));
+    guarded.output(ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
+    let operator = guarded.sign_in(&guarded.token("default", "olga", "operator"));
     let hidden = guarded.send("GET", "/r/owner/shop/-/image/docs/pixel.png", &operator, "");
     assert_eq!(hidden.status, 404);
     run_script("formats.mjs", &[&guarded.server.url(), ADMINISTRATOR]);

@@ -2,9 +2,8 @@
 
 use serde_json::json;
 
-use super::sign_in::{ADMINISTRATOR, Guarded};
 use super::{assert_has, page, shop};
-use crate::access::signed;
+use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::harness::{Git, Reply, Server, escape, wait_until_whole};
 
 /// Maximum size of a page's HTML.
@@ -169,13 +168,14 @@ fn pages_and_exports_are_bounded() {
 #[test]
 fn a_hidden_repository_is_not_suggested_counted_or_exported() {
     let (gits, guarded) = ([shop(), garden()], Guarded::start());
-    let built_in = guarded.cli(ADMINISTRATOR, &["policy", "show", "0"]);
+    let built_in = guarded.output(ADMINISTRATOR, &["policy", "show", "0"]);
     let hiding = "forbid (principal, action, resource is CodeSearch::Repository)
         when { resource.name == \"owner/garden\" && principal.name == \"ann\" };";
     let file = guarded.server.data().join("policies.cedar");
     std::fs::write(&file, format!("{built_in}\n{hiding}\n")).unwrap();
-    guarded.cli(ADMINISTRATOR, &["policy", "set", file.to_str().unwrap()]);
-    let [ann, ina] = ["ann", "ina"].map(|name| guarded.sign_in(&guarded.token(name, "developer")));
+    guarded.output(ADMINISTRATOR, &["policy", "set", file.to_str().unwrap()]);
+    let [ann, ina] =
+        ["ann", "ina"].map(|name| guarded.sign_in(&guarded.token("default", name, "developer")));
     let targets = [
         suggestions("needle", ""),
         suggestions("needle", "repo:owner/garden"),
@@ -194,7 +194,7 @@ fn a_hidden_repository_is_not_suggested_counted_or_exported() {
         (reply.status, reply.text().replace(reply.header("x-request-id").unwrap(), ""))
     };
     let add = |git: &Git, name: &str| {
-        guarded.cli(ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
+        guarded.output(ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
         let address = guarded.server.address;
         wait_until_whole(&escape(name), |target| {
             signed("GET", target, ADMINISTRATOR).send(address)

@@ -1,35 +1,15 @@
 //! Tests of browser sessions, and of pages that depend on permissions.
 
-use tempfile::NamedTempFile;
-
 use super::{PAGES, assert_has, page, shop};
-use crate::harness::{Reply, Request, Server, ServerOptions, escape, run};
-
-pub const ADMINISTRATOR: &str = "0123456789abcdef0123456789abcdef";
-
-/// A server with sign-in.
-pub struct Guarded {
-    pub server: Server,
-    _token: NamedTempFile,
-}
+use crate::access::{ADMINISTRATOR, Guarded};
+use crate::harness::{Reply, Request, escape};
 
 impl Guarded {
-    pub fn start() -> Self {
-        let token = NamedTempFile::new().unwrap();
-        std::fs::write(token.path(), ADMINISTRATOR).unwrap();
-        let setting = format!("access.administrator_token_file={}", token.path().display());
-        let options = ServerOptions::set(&[&setting, "git.allow_local_paths=true"]);
-        Self { server: Server::start_with(&options), _token: token }
-    }
-
-    pub fn cli(&self, token: &str, arguments: &[&str]) -> String {
-        let ran = run(self.server.command(arguments).env("AETERNA_TOKEN", token));
+    /// Runs a command that must succeed, and returns its output.
+    pub fn output(&self, token: &str, arguments: &[&str]) -> String {
+        let ran = self.cli(token, arguments);
         assert_eq!(ran.code, 0, "{arguments:?}: {ran:?}");
         ran.stdout.trim().to_owned()
-    }
-
-    pub fn token(&self, name: &str, role: &str) -> String {
-        self.cli(ADMINISTRATOR, &["token", "create", "t", "--principal", name, "--role", role])
     }
 
     pub fn send(&self, method: &str, target: &str, cookie: &str, form: &str) -> Reply {
@@ -57,7 +37,7 @@ fn a_session_ends_with_the_sign_out_or_its_token() {
     assert_eq!(first.header("location"), Some("/sign-in?to=%2Fsearch%3Fq%3Da%2520b"));
     assert_has(&page(guarded.server.address, "/sign-in?to=/x"), &["name=\"to\" value=\"/x\""]);
 
-    let token = guarded.token("ann", "developer");
+    let token = guarded.token("default", "ann", "developer");
     let (one, other) = (guarded.sign_in(&token), guarded.sign_in(&token));
     let status = |cookie: &str| guarded.send("GET", "/repositories", cookie, "").status;
     assert_eq!((status(&one), status(&other), status("aeterna-session=x")), (200, 200, 303));
@@ -68,9 +48,9 @@ fn a_session_ends_with_the_sign_out_or_its_token() {
     let ended = guarded.send("POST", "/sign-out", &one, "");
     assert!(ended.header("set-cookie").unwrap().contains("Max-Age=0"), "{ended:?}");
     assert_eq!((status(&one), status(&other)), (303, 200));
-    let list = guarded.cli(&token, &["token", "list", "--json"]);
+    let list = guarded.output(&token, &["token", "list", "--json"]);
     let list: serde_json::Value = serde_json::from_str(&list).unwrap();
-    guarded.cli(&token, &["token", "revoke", list["tokens"][0]["id"].as_str().unwrap()]);
+    guarded.output(&token, &["token", "revoke", list["tokens"][0]["id"].as_str().unwrap()]);
     assert_eq!(status(&other), 303);
 
     let wrong = guarded.send("POST", "/sign-in", "", "token=aet_x_y&to=//evil.example");
@@ -85,9 +65,9 @@ fn a_session_ends_with_the_sign_out_or_its_token() {
 #[test]
 fn a_hidden_repository_has_no_pages() {
     let (git, guarded) = (shop(), Guarded::start());
-    guarded.cli(ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
-    let operator = guarded.sign_in(&guarded.token("olga", "operator"));
-    let developer = guarded.sign_in(&guarded.token("ann", "developer"));
+    guarded.output(ADMINISTRATOR, &["repo", "add", &git.url(), "--wait"]);
+    let operator = guarded.sign_in(&guarded.token("default", "olga", "operator"));
+    let developer = guarded.sign_in(&guarded.token("default", "ann", "developer"));
     for part in [
         "",
         "/-/events",
@@ -161,6 +141,6 @@ fn administrators_keep_credentials() {
     assert_has(&guarded.send("POST", &target, &cookie, "do=remove"), &["There are no credentials"]);
     assert!(!listed.contains("hunter") && !guarded.server.log().contains("hunter"));
 
-    let developer = guarded.sign_in(&guarded.token("ann", "developer"));
+    let developer = guarded.sign_in(&guarded.token("default", "ann", "developer"));
     assert_eq!(guarded.send("GET", "/credentials", &developer, "").status, 403);
 }
