@@ -396,3 +396,26 @@ async fn ipv4_and_ipv6_nodes_gossip() {
         assert_eq!(node.counters().send_failures, 0);
     }
 }
+
+#[tokio::test]
+async fn nodes_gossip_over_ipv6() {
+    let local: SocketAddr = (Ipv6Addr::LOCALHOST, 0).into();
+    let over_ipv6 = |node: &str, join: &[SocketAddr]| GossipConfig {
+        listen: local,
+        advertise: local,
+        ..config(node, 1, join)
+    };
+    let started = Membership::start(over_ipv6("a", &[]), facts("a")).await;
+    if UdpSocket::bind(local).await.is_err() {
+        // On a machine without IPv6, the start must fail.
+        assert!(matches!(started, Err(GossipError::Bind { .. })));
+        return;
+    }
+    let first = started.unwrap();
+    assert!(first.address().is_ipv6());
+    let second = Membership::start(over_ipv6("b", &[first.address()]), facts("b")).await.unwrap();
+    for node in [&first, &second] {
+        until(node, |peers| alive(peers) == ["a", "b"]).await;
+        assert_eq!(node.counters().send_failures, 0);
+    }
+}
