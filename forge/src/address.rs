@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-/// Maximum number of path segments below which a forge may be installed.
+/// Maximum number of segments in a forge's base path.
 const MAX_FOLDERS: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -37,7 +37,7 @@ impl Kind {
         }
     }
 
-    /// Returns whether the forge reveals who may read a repository, by login names that also exist elsewhere.
+    /// Returns whether the forge's API lists a repository's readers by login names that can be matched with users here.
     pub fn reveals_readers(self) -> bool {
         match self {
             Self::Github | Self::Gitlab | Self::Gitea => true,

@@ -1,4 +1,4 @@
-//! Cache of forge responses for conditional requests, so that unchanged ones are not sent again.
+//! Cache of forge responses for conditional requests, which avoid downloading unchanged responses again.
 
 use std::collections::HashMap;
 use std::fmt;

@@ -1,4 +1,5 @@
-//! Former public names. Each module re-exports its namesake here, so that the former paths still resolve.
+//! Former public names. Each module here is re-exported by the module of the same name, so that old paths still
+//! resolve.
 
 use crate::Kind;
 

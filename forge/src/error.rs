@@ -28,7 +28,7 @@ pub enum ForgeError {
         /// Whether a credential was sent.
         has_login: bool,
     },
-    /// The forge refuses access to one repository, or describes it incompletely. Others can still be read.
+    /// The forge refuses access to one repository, or describes it incompletely. Other repositories can still be read.
     #[error("{url} cannot be read: {reason}")]
     Repository { url: String, reason: String },
     /// The resource has a new URL.
@@ -57,7 +57,7 @@ impl ForgeError {
         }
     }
 
-    /// Returns whether only one repository is affected, so that the forge's other ones can still be read.
+    /// Returns whether the error affects only one repository, so that the forge's other repositories can still be read.
     pub fn is_about_repository(&self) -> bool {
         matches!(self, Self::Repository { .. })
     }
@@ -78,8 +78,8 @@ impl ForgeError {
         self
     }
 
-    /// Converts the error of a request about one repository. A missing credential, a rate limit or a timeout concerns
-    /// the whole forge and stays as it is.
+    /// Converts an error to [`Self::Repository`]. Errors that concern the whole forge, such as a missing credential, a
+    /// rate limit or a timeout, are returned unchanged.
     pub(crate) fn of_repository(self) -> Self {
         let (url, reason) = match self {
             Self::SignIn { url, status, message, .. } if status != 401 => {
@@ -94,7 +94,7 @@ impl ForgeError {
     }
 }
 
-/// Formats the forge's message to follow a status.
+/// Formats the forge's message as a suffix for an HTTP status.
 pub(crate) fn quoted(message: &str) -> String {
     if message.is_empty() { String::new() } else { format!(" ({message})") }
 }

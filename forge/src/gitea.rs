@@ -44,10 +44,9 @@ struct User {
 
 #[derive(Deserialize)]
 struct Profile {
-    /// Login name of a user.
     #[serde(default)]
     login: Option<String>,
-    /// Login name of an organisation.
+    /// Organisations have this field instead of `login`.
     #[serde(default)]
     username: Option<String>,
     #[serde(default)]
@@ -198,7 +197,7 @@ impl Gitea {
 #[async_trait]
 impl Forge for Gitea {
     async fn page(&self, after: Option<&str>) -> Result<Page, ForgeError> {
-        // Sorted by id, new repositories come last.
+        // Sort by id, so that new repositories come last and do not shift pages.
         let mut query = vec![SIZE, ("sort", "id"), ("order", "asc")];
         let id;
         if let Some(owner) = &self.owner {

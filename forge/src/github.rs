@@ -24,7 +24,7 @@ use super::tickets::{Issues, Tickets};
 const SIZE: (&str, &str) = ("per_page", "100");
 /// Oldest first, so that new entries do not shift pages.
 const ORDER: [(&str, &str); 2] = [("sort", "created"), ("direction", "asc")];
-/// Prefix of page tokens for a user's public repositories, which follow those that are shared with the credential.
+/// Prefix of the page tokens for a user's public repositories, which are listed after the shared repositories.
 const PUBLIC: &str = "public ";
 
 pub(crate) struct Github {

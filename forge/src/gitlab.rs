@@ -30,7 +30,7 @@ pub(crate) struct Gitlab {
 
 /// Lowest access level that can read the code of private projects.
 const REPORTER: u32 = 20;
-/// Lowest access level that can read the code of other projects whose code is restricted to members.
+/// Lowest access level that can read members-only code in public and internal projects.
 const GUEST: u32 = 10;
 
 #[derive(Deserialize)]
@@ -85,7 +85,7 @@ struct Project {
     /// Date of a requested deletion. The project can be restored for some days.
     #[serde(default)]
     marked_for_deletion_on: Option<serde::de::IgnoredAny>,
-    /// Name of the same field on older servers.
+    /// Name of `marked_for_deletion_on` on older servers.
     #[serde(default)]
     marked_for_deletion_at: Option<serde::de::IgnoredAny>,
     #[serde(default)]
@@ -117,7 +117,7 @@ impl From<Project> for ListedRepository {
             topics: project.topics,
             description: project.description.unwrap_or_default(),
             bytes: None,
-            // GitLab's time of the last activity can be an hour old.
+            // Left empty, because GitLab's `last_activity_at` can lag by an hour.
             pushed: String::new(),
             has_wiki: false,
         }

@@ -11,12 +11,11 @@ use super::repository::{ListedRepository, Visibility};
 use super::tickets::{Comment, Label, Milestone, Names, Ticket, TicketPage, Tickets, names_of};
 
 const SIZE: (&str, &str) = ("per_page", "100");
-/// Number added to that of a merge request to make its key.
+/// Offset added to a merge request's number to form its key, so that keys do not collide with those of issues.
 const MERGE_REQUESTS: u64 = 1 << 40;
 /// Prefix of page tokens for merge requests, which are listed after the issues.
 const OF_MERGES: &str = "merge_requests ";
 
-/// Returns the key of a merge request.
 pub(crate) fn merge_request(number: u64) -> u64 {
     number.saturating_add(MERGE_REQUESTS)
 }
@@ -69,7 +68,7 @@ struct Note {
     /// Whether GitLab generated the note, such as "changed the milestone".
     #[serde(default)]
     system: bool,
-    /// Whether only members see the note; the second field is that of older servers.
+    /// Whether only members see the note. Older servers send `confidential` instead.
     #[serde(default)]
     internal: bool,
     #[serde(default)]
@@ -127,7 +126,7 @@ fn list_path(is_pull: bool) -> (&'static str, &'static [(&'static str, &'static 
 }
 
 impl GitlabTickets<'_> {
-    /// Returns whether everyone who sees a project may read its issues, and its merge requests.
+    /// Returns `[issues, merge requests]`: whether each is readable by everyone who sees the project.
     async fn visible_lists(&self, repository: &ListedRepository) -> Result<[bool; 2], ForgeError> {
         let found: Option<ProjectAccess> =
             self.http.get(&["projects", &repository.id], &[]).await?;
@@ -139,7 +138,7 @@ impl GitlabTickets<'_> {
             Some("private") => to_members,
             _ => true,
         };
-        // Guests can read issues that are restricted to members, but not such merge requests.
+        // Guests can read members-only issues, but not members-only merge requests.
         Ok([
             is_shown(found.issues_access_level, shown_to.has_readers()),
             is_shown(found.merge_requests_access_level, shown_to == Visibility::Members),
@@ -348,7 +347,7 @@ mod tests {
         let tickets = forge.tickets().unwrap();
         let issues = tickets.page(&project, None, None).await.unwrap();
         assert_eq!(issues.tickets.len(), 1);
-        // Guests are members, but cannot read such merge requests.
+        // Guests are members, but cannot read members-only merge requests.
         let merge_requests = tickets.page(&project, None, Some("merge_requests ")).await.unwrap();
         assert!(merge_requests.tickets.is_empty() && merge_requests.next.is_none());
     }

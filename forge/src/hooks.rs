@@ -7,7 +7,7 @@ use url::Url;
 use super::error::ForgeError;
 use super::http::Http;
 
-/// Largest page size under the parameter names of all forges.
+/// Requests the largest page size, with the parameter name of each forge.
 const PAGE: [(&str, &str); 3] = [("per_page", "100"), ("limit", "50"), ("pagelen", "100")];
 
 /// Returns the id of the webhook for a URL. The outer `None` means that the list does not exist or the credential may
@@ -30,7 +30,7 @@ async fn find(
     Ok(Some(id.map(|id| id.as_str().map_or_else(|| id.to_string(), str::to_owned))))
 }
 
-/// Adds a webhook unless the URL has one. Returns whether the URL has one afterwards.
+/// Adds a webhook for a URL unless one exists. Returns whether the webhook exists afterwards.
 pub(crate) async fn add(
     http: &Http,
     place: &[&str],

@@ -29,11 +29,11 @@ const CONNECT_DEADLINE: Duration = Duration::from_secs(10);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Largest response, in bytes. A hundred repositories with long descriptions take half a MiB.
 const MAX_RESPONSE_BYTES: usize = 16 << 20;
-/// Bytes that are read of an error response.
+/// Maximum number of bytes read from an error response.
 const MAX_ERROR_BYTES: usize = 16 << 10;
 /// Longest message of a forge that errors quote, in characters.
 const MAX_MESSAGE: usize = 200;
-/// Maximum number of pages that are read of a list.
+/// Maximum number of pages read from one list.
 const MAX_PAGES: u32 = 1_000;
 /// Pause after a rate limit if the forge does not state its length.
 const PAUSE: Duration = Duration::from_secs(60);
@@ -131,7 +131,7 @@ impl Http {
         after: Option<&str>,
     ) -> Result<Option<ListPage<T>>, ForgeError> {
         let mut url = self.url(path, query);
-        // Cursors of the last release only contain a page number. They restart the list.
+        // Cursors from the previous release contain only a page number. Such a cursor restarts the list.
         if let Some(after) = after.filter(|after| after.contains('=')) {
             url.set_query(Some(after));
         }
@@ -212,7 +212,7 @@ impl Http {
         Ok(self.execute(method, &self.url(path, &[]), body, None).await?.map(drop))
     }
 
-    /// Reads the text at the address itself.
+    /// Downloads the address's URL itself, for forges that are plain lists.
     pub(crate) async fn text(&self) -> Result<Option<Vec<u8>>, ForgeError> {
         Ok(self.execute(Method::GET, &self.base, None, None).await?.map(|reply| reply.body))
     }
@@ -330,7 +330,7 @@ impl Http {
         ForgeError::SignIn { url, status: 200, has_login: self.has_login(), message }
     }
 
-    /// Returns the error for a repository that lacks a list which every repository has.
+    /// Returns the error for a missing list that the API provides for every repository.
     pub(crate) fn no_list(&self, path: &[&str]) -> ForgeError {
         let reason = StatusCode::NOT_FOUND.to_string();
         ForgeError::Repository { url: self.url(path, &[]).to_string(), reason }
@@ -367,7 +367,7 @@ fn base_of(address: &Address) -> Url {
 /// Extracts the forge's message from an error response.
 async fn message(mut response: Response) -> String {
     let mut body = Vec::new();
-    // If the message is unreadable, the status alone has to do.
+    // If the body is unreadable, the error has only the status.
     while let Ok(Some(chunk)) = response.chunk().await
         && body.len() < MAX_ERROR_BYTES
     {

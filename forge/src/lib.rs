@@ -50,7 +50,7 @@ pub trait Forge: Send + Sync {
     /// If the error [is about the repository](ForgeError::is_about_repository), others can still be read.
     async fn repository(&self, id: &str) -> Result<Option<ListedRepository>, ForgeError>;
 
-    /// Returns who may read a repository that [`Visibility::has_readers`].
+    /// Returns the readers of a repository. Only needed if [`Visibility::has_readers`] is true.
     ///
     /// # Errors
     /// As for [`Forge::repository`], and always for forges that do not reveal readers: see [`Kind::reveals_readers`].
@@ -61,8 +61,8 @@ pub trait Forge: Send + Sync {
         None
     }
 
-    /// Returns the user or organisation with a login name in any case; `None` if it does not exist, or if accounts are
-    /// not supported for this kind of forge.
+    /// Looks up a user or organisation by login name, ignoring case. Returns `None` if the account does not exist, or
+    /// if accounts are not supported for this kind of forge.
     ///
     /// # Errors
     /// [`ForgeError::Moved`] if the account was renamed.
@@ -70,8 +70,8 @@ pub trait Forge: Send + Sync {
         Ok(None)
     }
 
-    /// Creates a webhook that reports events below the address to a URL, signed with a secret. Returns false if the
-    /// credential is not allowed to do that, as many are not.
+    /// Creates a webhook that sends the address's events to `url`, signed with `secret`. Returns false if the
+    /// credential may not create webhooks, which is common.
     async fn add_webhook(&self, url: &Url, secret: &Secret) -> Result<bool, ForgeError>;
 
     async fn remove_webhook(&self, url: &Url) -> Result<(), ForgeError>;

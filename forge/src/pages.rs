@@ -107,7 +107,7 @@ fn next_page_query(asked: &Url) -> String {
     next.query().unwrap_or_default().to_owned()
 }
 
-/// Returns the URL with a relation in a `Link` header.
+/// Returns the URL that has the given `rel` in a `Link` header.
 fn linked<'h>(links: &'h str, relation: &str) -> Option<&'h str> {
     links.split('<').skip(1).find_map(|link| {
         let (url, parameters) = link.split_once('>')?;
@@ -119,8 +119,8 @@ fn linked<'h>(links: &'h str, relation: &str) -> Option<&'h str> {
     })
 }
 
-/// Returns the number of entries in a list from the headers of a page with at most one entry. They contain either the
-/// total or a link to the last page.
+/// Returns the length of a list, given the headers of a page of size one. The headers contain either the total or a
+/// link to the last page.
 pub(crate) fn total(headers: &HeaderMap, of_page: u64) -> Option<u64> {
     let text = |name: &str| headers.get(name)?.to_str().ok();
     if let Some(total) = text("x-total-count").or_else(|| text("x-total")) {

@@ -54,12 +54,12 @@ impl Visibility {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Readers {
     pub code: BTreeSet<String>,
-    /// Those who may also read issues, pull requests and the wiki.
+    /// Readers who may also read issues, pull requests and the wiki.
     pub issues: BTreeSet<String>,
 }
 
 impl From<BTreeSet<String>> for Readers {
-    /// For forges that do not distinguish the two.
+    /// For forges that have the same readers for code and issues.
     fn from(all: BTreeSet<String>) -> Self {
         Self { code: all.clone(), issues: all }
     }

@@ -48,7 +48,7 @@ pub struct TicketPage {
     pub next: Option<String>,
 }
 
-/// Names of labels and milestones, by keys that do not change when they are renamed.
+/// Maps stable keys of labels and milestones to their current names.
 pub type Names = BTreeMap<String, String>;
 
 #[async_trait]
@@ -117,13 +117,13 @@ pub(crate) fn names_of(labels: Vec<Label>, milestones: Vec<Milestone>) -> Names 
 
 #[derive(Deserialize)]
 struct Pull {
-    /// Field of Gitea.
+    /// Only Gitea sends this field.
     #[serde(default)]
     merged: bool,
-    /// Field of GitHub and Gitea.
+    /// Both GitHub and Gitea send this field.
     #[serde(default)]
     merged_at: Option<String>,
-    /// Field of Gitea.
+    /// Only Gitea sends this field.
     #[serde(default)]
     draft: bool,
 }
@@ -143,7 +143,7 @@ struct ApiIssue {
     milestone: Option<Milestone>,
     #[serde(default)]
     pull_request: Option<Pull>,
-    /// Field of GitHub.
+    /// Only GitHub sends this field.
     #[serde(default)]
     draft: bool,
     #[serde(default)]
@@ -215,7 +215,8 @@ pub(crate) struct Issues<'a> {
 }
 
 impl Issues<'_> {
-    /// Returns whether a repository still has its name. If not, its issues may be in another repository now.
+    /// Returns whether the repository still has the listed name. After a rename, a 404 under the old name does not
+    /// prove that an issue was deleted.
     async fn still_has_name(&self, repository: &ListedRepository) -> Result<bool, ForgeError> {
         let found: Option<RepositoryName> =
             self.http.get(&["repositories", &repository.id], &[]).await?;
@@ -383,7 +384,7 @@ mod tests {
         let server = FakeForge::start_with(
             &[
                 (FIRST, 200, ISSUES),
-                // GitHub answers requests with page numbers like this.
+                // GitHub rejects page numbers in long lists with status 422.
                 ("/api/v3/repos/o/r/issues?state=all&per_page=100&page=2", 422, "{}"),
                 ("/api/v3/repos/o/r/issues?per_page=100&after=Y3Vyc29y&state=all", 200, ISSUES),
                 (ONE, 200, "[]"),

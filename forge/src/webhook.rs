@@ -117,8 +117,8 @@ impl Request<'_> {
     }
 }
 
-/// Verifies the signature of a body, with a comparison in constant time. People may have configured the secret at the
-/// forge with the line break at the end of its file, so that is accepted, too.
+/// Verifies the signature of a body in constant time. Also accepts the secret with a trailing line break, which people
+/// often copy from the secret's file into the forge.
 pub fn verify_signature(kind: Kind, secret: &Secret, proof: &str, body: &[u8]) -> bool {
     let secret = secret.expose();
     match kind {
@@ -174,7 +174,7 @@ struct Body {
 
 #[derive(Deserialize)]
 struct Numbered {
-    /// The alias is GitLab's name.
+    /// GitLab calls this field `iid`.
     #[serde(default, alias = "iid")]
     number: Option<u64>,
 }

@@ -1,8 +1,7 @@
-//! Measures the catalog with many repositories. `DATABASE_URL` must name an empty PostgreSQL
-//! database.
+//! Measures the catalog with many repositories. `DATABASE_URL` must name an empty PostgreSQL database.
 //!
-//! Prints a line of JSON for each operation, and one for the start of a server; `cargo xtask bench catalog` makes a table
-//! of them.
+//! Prints a line of JSON for each operation and for the server's startup; `cargo xtask bench catalog` turns the lines
+//! into a table.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a program for measurements")]
 
 use std::time::{Duration, Instant};

@@ -1,8 +1,8 @@
-//! Measures how fairly tenants share the workers when many jobs are due. `DATABASE_URL` must name
-//! an empty PostgreSQL database.
+//! Measures how fairly tenants share the workers when many jobs are due. `DATABASE_URL` must name an empty PostgreSQL
+//! database.
 //!
-//! Prints a line of JSON; `cargo xtask bench catalog` writes it into a table. The jobs remove repositories, as those
-//! that index would take hours.
+//! Prints a line of JSON, which `cargo xtask bench catalog` turns into a table. The jobs are removals, because indexing
+//! jobs would take hours.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a program for measurements")]
 
 use std::time::{Duration, Instant};

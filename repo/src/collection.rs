@@ -1,7 +1,7 @@
 //! Collections, which keep documents such as issues apart from code.
 //!
-//! A collection is stored as a tenant with a suffix, so searches of code do not see it. Its
-//! repositories have the name of the code repository or forge that they are about.
+//! A collection is stored as a tenant with a suffix, so code searches do not see it. Each repository in a collection is
+//! named after the code repository or forge that its documents belong to.
 
 use aeterna_index::RepositoryId;
 use aws_lc_rs::digest::{Context, SHA256};
@@ -16,7 +16,7 @@ pub fn collection(tenant: &str, name: &str) -> String {
     format!("{tenant}{SEPARATOR}{name}")
 }
 
-/// Strips the collection. Credentials and policies are looked up by the result.
+/// Strips the collection suffix. Credentials and policies are looked up by the plain tenant.
 pub fn tenant_of(tenant: &str) -> &str {
     tenant.split_once(SEPARATOR).map_or(tenant, |(tenant, _)| tenant)
 }

@@ -60,20 +60,20 @@ pub struct ClusterShards {
     /// Delay after a failed upload, doubled after each further failure.
     pub upload_retry: Duration,
     pub upload_retry_longest: Duration,
-    /// Minimum interval between removals of unused objects of a shard. They follow an upload.
+    /// Minimum interval between garbage collections of a shard in cold storage. A collection only runs after an upload.
     pub garbage_every: Duration,
-    /// Minimum age of removed objects, as another node may still be restoring them.
+    /// Minimum age at which unused objects are deleted, as another node may still be restoring them.
     pub garbage_grace: Duration,
-    /// Interval at which the disk is checked for mirrors of other nodes' shards. A mirror is
-    /// removed when the second check finds it too.
+    /// Interval at which the disk is checked for mirrors of other nodes' shards. A mirror is removed when two
+    /// consecutive checks find it.
     pub mirrors_every: Duration,
     /// Interval at which copies check for uploads by the shard's owner. The catalog entries of
     /// their repositories are read at the same interval, but at least every second.
     pub follow_every: Duration,
-    /// Interval at which copies list the shard's objects instead of only requesting the owner's
-    /// next manifest. The list also shows what a new owner wrote.
+    /// Interval at which copies list the shard's objects instead of only requesting the owner's next manifest. Only a
+    /// listing finds the uploads of a new owner.
     pub list_every: Duration,
-    /// Time without confirmation that a copy is up to date, after which it counts as stale.
+    /// A copy counts as stale if it has not been confirmed as up to date for this long.
     pub stale_after: Duration,
     pub follows: usize,
     /// Bytes of distinct contents, over all indexed revisions, that one part may hold. Larger
@@ -176,7 +176,7 @@ impl DatabaseUrl {
         Self { password_file: Some(path), ..self }
     }
 
-    /// Reads lists from streaming replicas of PostgreSQL at these addresses.
+    /// Sends list queries to the PostgreSQL streaming replicas at these addresses.
     pub fn with_replicas(self, replicas: Vec<Self>) -> Self {
         Self { replicas, ..self }
     }

@@ -1,4 +1,3 @@
-//! Disk usage.
 
 use std::io;
 use std::path::Path;

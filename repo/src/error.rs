@@ -35,7 +35,7 @@ pub enum ManagerError {
     InvalidGlob { glob: String, reason: &'static str },
     #[error("the name {name} is already used by {url}; choose another one")]
     NameTaken { name: String, url: String },
-    /// A repository that the caller may not find has the URL.
+    /// The URL belongs to a repository that is hidden from the caller.
     #[error(
         "{url} is already added as a repository that you may not find; ask an administrator for access"
     )]
@@ -43,7 +43,7 @@ pub enum ManagerError {
     #[error("{name} is already indexed with {branches}; `repo set --branch` changes that")]
     OtherBranches {
         name: String,
-        /// Its globs, or the words `the default branch`.
+        /// The existing repository's globs, or the words `the default branch`.
         branches: String,
     },
     #[error("{url} is already indexed as {name}; `repo set --name` changes that")]
@@ -77,7 +77,7 @@ pub enum ManagerError {
     RevisionNotIndexed {
         repository: String,
         revision: String,
-        /// Some of the indexed revisions.
+        /// A sample of the indexed revisions, for the message.
         indexed: String,
     },
     #[error("the ids of several commits begin with {revision}; give more digits")]
@@ -105,7 +105,7 @@ pub enum ManagerError {
          wait until there is room; searches go on"
     )]
     DiskNearlyFull {
-        /// Any folder on the disk.
+        /// A folder on the affected disk.
         folder: PathBuf,
         percent: u64,
         limit: u64,
@@ -113,7 +113,7 @@ pub enum ManagerError {
     /// The job was cancelled because the repository was removed or the node stops.
     #[error("the work on {0} was stopped")]
     Cancelled(RepositoryId),
-    /// The catalog has just failed to answer, so requests fail at once for a while.
+    /// The catalog recently failed to answer, so requests fail fast until the next retry.
     #[error("the catalog does not answer; the log says why")]
     CatalogAway,
     #[error("{0} failed; restart the node, and report this with its log")]
@@ -197,7 +197,7 @@ impl ManagerError {
         }
     }
 
-    /// Whether a user has to change something before the repository can be added.
+    /// Whether retrying is pointless until a user changes the request or a setting.
     pub fn is_final(&self) -> bool {
         let is_taken = matches!(
             self,
@@ -218,8 +218,8 @@ impl ManagerError {
     }
 }
 
-/// Returns the requested name, URL without its password, or id in its usual form. The text is the
-/// same for missing and for hidden repositories, so that it does not reveal the latter.
+/// Normalises a requested name, URL or id for messages, without any password. Missing and hidden repositories get the
+/// same text, so that errors do not reveal hidden ones.
 fn display_name(what: &str) -> String {
     match Uuid::parse_str(what) {
         Ok(id) => id.to_string(),

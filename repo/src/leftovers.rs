@@ -1,4 +1,4 @@
-//! Recognises this program's folders beside the mirrors. Other folders there are never touched.
+//! Recognises the folders that this program creates in the mirror folder. Other folders are never touched.
 
 use std::fs;
 use std::io;
@@ -10,7 +10,7 @@ use uuid::Uuid;
 const TEMPORARY_PREFIX: &str = "tmp-";
 /// Every mirror has some of these entries, even one that is partly written or partly removed.
 const GIT_ENTRIES: [&str; 5] = ["objects", "packed-refs", "HEAD", "config", "refs"];
-/// Entries that unfinished work may have instead.
+/// Entries that mark the temporary folder of an unfinished job.
 const WORK_ENTRIES: [&str; 4] = ["shallow", "tips", "tips-before", "bundle"];
 /// `git init` creates these entries; a mirror never has them.
 const FOREIGN_ENTRIES: [&str; 2] = ["description", "hooks"];
@@ -42,7 +42,7 @@ fn classify(path: &Path) -> Option<ManagedFolder> {
     let name = path.file_name()?.to_str()?;
     let temporary = name.strip_prefix(TEMPORARY_PREFIX);
     let text = temporary.map_or(name, |rest| rest.split('.').next().unwrap_or(rest));
-    // Only the hyphenated form is written here. Other forms, such as 32 digits, may be checksums.
+    // This program only writes hyphenated UUIDs. Other forms, such as 32 digits, may be another program's checksums.
     let id = Uuid::parse_str(text).ok().filter(|id| id.to_string() == text)?;
     let entries = fs::read_dir(path).ok()?.collect::<io::Result<Vec<_>>>().ok()?;
     let names: Vec<String> =

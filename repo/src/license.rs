@@ -1,5 +1,4 @@
-//! Detects well-known licences by phrases that only their texts have. Other texts have no licence,
-//! rather than a guessed one.
+//! Detects well-known licences by their distinctive phrases. Any other text is reported as having no licence.
 
 pub(crate) const MAX_LICENSE_BYTES: u64 = 256 << 10;
 

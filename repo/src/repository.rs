@@ -105,11 +105,11 @@ pub struct Repository {
     /// Time of the last change to the catalog entry.
     #[serde(with = "time::serde::rfc3339")]
     pub updated_at: OffsetDateTime,
-    /// Time at which the index took in the last sync; `None` before the first.
+    /// Time at which the last sync was indexed; `None` before the first sync.
     #[serde(with = "time::serde::rfc3339::option")]
     pub indexed_at: Option<OffsetDateTime>,
     pub part: Option<Part>,
-    /// All parts, this one included. Empty for further parts and for repositories in one piece.
+    /// All parts, including this one. Empty unless this is the first part of a split repository.
     pub parts: Vec<PartOfRepository>,
     /// Size of the mirror on disk.
     pub size_bytes: u64,
@@ -126,7 +126,7 @@ pub struct PartOfRepository {
 }
 
 impl Repository {
-    /// Whether this is the first part, which stands for the whole repository.
+    /// Whether this is the first part of a split repository. The first part represents the whole repository.
     pub fn is_in_parts(&self) -> bool {
         self.part.is_some_and(|part| part.number == 0)
     }
@@ -161,7 +161,7 @@ pub enum EventKind {
     /// A damaged segment was set aside; its repositories are indexed again.
     Damaged,
     Restored,
-    /// A notice that stops nothing, such as uncommitted changes that are not indexed.
+    /// A warning that does not stop the job, for example about uncommitted changes, which are not indexed.
     Notice,
 }
 

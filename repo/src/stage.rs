@@ -1,7 +1,7 @@
 //! Stages of a repository and the transitions between them.
 //!
-//! [`Stage`] has the only table of names and of transitions. [`State`] is the subset that the
-//! catalog stores in a column; it cannot gain variants, as callers match it exhaustively.
+//! [`Stage`] defines all names and transitions. [`State`] is the subset that the catalog stores in a column; it cannot
+//! gain variants, as callers match it exhaustively.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 
-/// Stage of a repository: its [`State`], or that it is being archived, restored or removed.
+/// Stage of a repository: a [`State`], or one of the stages of archiving, restoring and removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]

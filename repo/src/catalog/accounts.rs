@@ -1,5 +1,4 @@
-//! Users and organisations of forges. Everyone who finds a repository also finds its owner and the
-//! people who take part in it.
+//! Users and organisations of forges. A caller who may find a repository may also find its owner and participants.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -27,7 +26,7 @@ pub struct AccountSource {
     pub issues: RepositoryId,
     /// The owner, and the people whom the forge lists as readers.
     pub of_code: Vec<RepositoryId>,
-    /// People who take part in the issues.
+    /// Participants in the repository's issues.
     pub of_issues: Vec<RepositoryId>,
 }
 
@@ -66,8 +65,8 @@ from_row!(SourceRow {
 });
 
 impl SourceRow {
-    /// Returns the login names of the owners and readers. A group of GitLab may be nested, so each
-    /// prefix of the name is an owner.
+    /// Returns the login names of the owners and readers. GitLab groups can be nested, so each prefix of the
+    /// repository's name is an owner.
     fn logins(&self) -> Vec<String> {
         let name = self.forge_name.to_lowercase();
         let owners = name.match_indices('/').map(|(end, _)| name[..end].to_owned());
@@ -78,8 +77,8 @@ impl SourceRow {
 }
 
 impl Catalog {
-    /// Records who takes part in a repository's issues, and returns how many of them are new.
-    /// `reading` is the start of the current reading of all issues, in seconds since 1970.
+    /// Records the participants in a repository's issues, and returns the number of new ones. `reading` is the start
+    /// time of the current full scan of issues, in seconds since 1970.
     pub async fn record_accounts(
         &self,
         (connection, forge_id): (Uuid, &str),
@@ -123,8 +122,7 @@ impl Catalog {
         Ok(count.0.unsigned_abs())
     }
 
-    /// Deletes accounts that were not seen since `reading`, the start of a complete reading of all
-    /// issues.
+    /// Deletes accounts that were not seen since `reading`, the start time of a completed full scan of issues.
     pub async fn prune_accounts(
         &self,
         (connection, forge_id): (Uuid, &str),
@@ -143,8 +141,7 @@ impl Catalog {
         self.readers_changed(connection).await
     }
 
-    /// Returns the login names, in lower case, of all accounts that are found with a connection's
-    /// repositories.
+    /// Returns the lower-case login names of the owners, readers and issue participants of a connection's repositories.
     pub async fn accounts_of(&self, connection: Uuid) -> Result<BTreeSet<String>, CatalogError> {
         let sources = self.source_rows().await?;
         let of_it = sources.iter().filter(|row| row.connection_id == connection);

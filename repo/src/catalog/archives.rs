@@ -1,4 +1,4 @@
-//! Archives: repositories in cold storage, and those on their way there or back.
+//! Catalog entries of repositories that are archived, being archived or being restored.
 
 use std::collections::HashMap;
 
@@ -50,13 +50,13 @@ pub struct Archive {
     /// Key of the git bundle; `None` before it is uploaded, and for repositories without commits.
     pub bundle: Option<String>,
     pub bytes: u64,
-    /// Start of the phase.
+    /// Time at which the current phase began.
     pub since: OffsetDateTime,
     /// Whether the index and the mirror are deleted.
     pub(crate) is_cleared: bool,
 }
 
-/// The archive and the pin of a repository, which are not part of its record.
+/// A repository's archive and pin, which are stored apart from its record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ArchiveStatus {
     pub archive: Option<Archive>,
@@ -65,8 +65,8 @@ pub struct ArchiveStatus {
 }
 
 impl ArchiveStatus {
-    /// Returns the stage of a repository, given its state, which must have been read just before.
-    /// The repository counts as archived once the index no longer holds it.
+    /// Returns the stage of a repository. `state` must have been read just before this status. A repository counts as
+    /// archived only after its removal from the index.
     pub fn stage(&self, state: State) -> Stage {
         match &self.archive {
             Some(Archive { phase: ArchivePhase::Archived, is_cleared: true, .. }) => {
@@ -146,8 +146,8 @@ impl Catalog {
         Ok(all)
     }
 
-    /// Requests that a repository be archived, if the index or cold storage holds it. Returns its
-    /// stage afterwards, or `None` if it does not exist.
+    /// Requests that a repository be archived. Does nothing unless the index or cold storage holds its content. Returns
+    /// the resulting stage, or `None` if the repository does not exist.
     pub async fn request_archive(
         &self,
         id: RepositoryId,
@@ -243,8 +243,8 @@ impl Catalog {
         Ok(Some(stage))
     }
 
-    /// Records that a repository is in cold storage, with the key and size of its bundle, so that
-    /// the index may drop it. Removes its other parts. Returns whether it was still to be archived.
+    /// Records that a repository is in cold storage, with the key and size of its bundle, so that it may be removed
+    /// from the index. Removes its other parts. Returns false if archiving was cancelled in the meantime.
     pub async fn set_archived(
         &self,
         id: RepositoryId,

@@ -14,7 +14,7 @@ use super::tokens::MAX_CLOCK_SKEW;
 use super::usage::day_of;
 use super::{Catalog, CatalogError, Pool, in_transaction, millis, now, on, read, time_of};
 
-/// Records that are deleted in one transaction, during which appends wait.
+/// Number of records deleted per transaction. Appends wait for that transaction.
 const EXPIRY_BATCH: i64 = 2_000;
 const VERIFY_BATCH: u32 = 500;
 
@@ -91,7 +91,7 @@ struct NumberRow {
 
 from_row!(NumberRow { sequence });
 
-/// A record that was changed in the database so that it cannot be read.
+/// A record that is unreadable because its row was tampered with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnreadableRecord {
     pub sequence: u64,
@@ -103,11 +103,11 @@ pub type AuditPage = Vec<Result<AuditRecord, UnreadableRecord>>;
 
 struct BrokenRow {
     reason: BrokenChain,
-    /// Number and time, if they are readable.
+    /// The record's sequence number and time, if they are readable.
     found: Option<(u64, OffsetDateTime)>,
 }
 
-/// Reads a record; `sequence` is the number that it should have.
+/// Parses a row; `sequence` is its expected sequence number.
 fn read_row<'r, R: Row>(row: &'r R, sequence: u64) -> Result<AuditRecord, BrokenRow>
 where
     AuditRow: FromRow<'r, R>,
@@ -156,7 +156,7 @@ fn end(sequence: i64, hash: String) -> Result<Link, BrokenChain> {
     link(sequence, hash).map_err(|_| BrokenChain::Ends)
 }
 
-/// Reports unreadable ends as a broken chain, and other errors as failures of the database.
+/// Reports an unreadable row in the table of chains as a broken chain, and other errors as database failures.
 fn ends_error(action: &'static str, error: sqlx::Error) -> CatalogError {
     match unreadable_column(&error) {
         Some(_) => BrokenChain::Ends.into(),
@@ -254,8 +254,8 @@ impl Catalog {
             if let BrokenChain::Unreadable { value, .. } = &reason
                 && value == "sequence"
             {
-                // Rows with an unreadable number come last and would follow every page, so one
-                // entry stands for all of them.
+                // Rows with an unreadable sequence number sort last and would appear on every page, so they are
+                // reported as a single entry.
                 let sequence = last.saturating_add(1);
                 let reason = BrokenChain::Unreadable { sequence, value: value.clone() };
                 page.push(Err(UnreadableRecord { sequence, reason }));
@@ -329,7 +329,7 @@ impl Catalog {
         Ok(rows.into_iter().map(ChainRow::into_chain).collect::<Result<_, _>>()?)
     }
 
-    /// Verifies all records of a tenant, and returns the ends of its chain.
+    /// Verifies all records of a tenant, and returns the start and end of its chain.
     ///
     /// # Errors
     /// [`CatalogError::BrokenAudit`] with the first record that differs from what was written.
@@ -337,15 +337,15 @@ impl Catalog {
         Ok(self.check_audit(tenant).await?.map_err(|broken| broken.reason)?)
     }
 
-    /// Verifies all records of a tenant. Returns the ends of its chain, or the first record that
-    /// differs from what was written.
+    /// Verifies all records of a tenant. Returns the start and end of its chain, or the first record that differs from
+    /// what was written.
     pub async fn check_audit(
         &self,
         tenant: &str,
     ) -> Result<Result<Chain, BrokenLog>, CatalogError> {
         let (mut last, mut intact) = (Link::START, None);
         loop {
-            // Read before the records, so that all records up to its end exist.
+            // The chain is read before the records, so every record up to the chain's end exists.
             let chain = match self.audit_chain(tenant).await {
                 Err(CatalogError::BrokenAudit(reason)) => {
                     let tenant = tenant.to_owned();
@@ -361,8 +361,8 @@ impl Catalog {
                 true => match chain.check_end(last) {
                     Ok(()) => return Ok(Ok(chain)),
                     Err(reason) => {
-                        // If records are missing at the end, those before are intact; otherwise the
-                        // last one was changed.
+                        // If the log was truncated, the remaining records are intact; otherwise the last record was
+                        // modified.
                         let is_cut = last.sequence < chain.end.sequence;
                         let found = if is_cut { None } else { intact.take() };
                         Err(BrokenRow { reason, found })
@@ -391,9 +391,8 @@ impl Catalog {
         }
     }
 
-    /// Deletes records older than `before`, from the oldest of each tenant on, and returns their
-    /// number. PostgreSQL deletes a month's records together, once the last of them has expired.
-    /// The remaining records can still be verified.
+    /// Deletes records older than `before`, starting with each tenant's oldest, and returns their number. PostgreSQL
+    /// drops a month's partition once all of its records have expired. The remaining records can still be verified.
     ///
     /// # Errors
     /// Records that were deleted before a failure stay deleted.
@@ -454,10 +453,10 @@ impl Catalog {
     }
 }
 
-/// Returns the number and hash of the newest record that can be deleted with all before it. Rows
-/// consist of number, time and hash.
+/// Returns the sequence number and hash of the last record in the expired prefix of `rows`. Each row is a sequence
+/// number, a time and a hash.
 fn newest_expired(rows: Vec<(i64, i64, String)>, before: i64, now: i64) -> Option<(i64, String)> {
-    // A time in the future comes from a wrong clock, so the records around it decide.
+    // A time in the future comes from a wrong clock. Such a record expires with the next record that does.
     let is_wrong = |at: i64| at > now.saturating_add(MAX_CLOCK_SKEW);
     let rows = rows.into_iter().take_while(|(_, at, _)| *at < before || is_wrong(*at));
     let old = rows.filter(|(_, at, _)| *at < before);

@@ -11,8 +11,8 @@ use tokio::time::timeout;
 pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
 const CACHE_TIME: Duration = Duration::from_secs(2);
 
-/// The last answer. Callers ask one at a time, as a server with too many connections must not get
-/// many more.
+/// Caches the last connection error. The mutex allows one probe at a time, because the server may already have too many
+/// connections.
 #[derive(Debug, Default)]
 pub(super) struct ConnectErrorProbe(Mutex<Option<(Instant, String)>>);
 

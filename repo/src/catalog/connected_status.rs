@@ -1,5 +1,5 @@
-//! The status of each repository of a connection. They are listed one by one, as the caller may be
-//! allowed to find only some of them.
+//! The status of each repository of a connection. Statuses are not aggregated, because the caller may be allowed to
+//! find only some of the repositories.
 
 use aeterna_index::RepositoryId;
 use uuid::Uuid;
@@ -13,8 +13,8 @@ pub struct ConnectedStatus {
     pub forge_id: String,
     pub forge_name: String,
     pub url: String,
-    /// The repository here, if there is one. The fields below describe it, or else the repository
-    /// on the forge.
+    /// The local repository, if it was added. The fields below describe the local repository if there is one, and
+    /// otherwise the repository on the forge.
     pub repository: Option<RepositoryId>,
     pub name: String,
     pub public: bool,
@@ -25,7 +25,7 @@ pub struct ConnectedStatus {
     pub description: String,
     /// Empty while unknown.
     pub default_branch: String,
-    /// Login names of the only people who may find it, if the forge decides that.
+    /// Login names of the only people who may find the repository; `None` unless the forge controls access.
     pub readers: Option<Vec<String>>,
     pub is_added: bool,
     pub is_broken: bool,

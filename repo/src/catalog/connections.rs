@@ -1,4 +1,4 @@
-//! Connections to forges, and the schedule for reading them.
+//! Connections to forges, and their polling schedule.
 
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -8,7 +8,7 @@ use super::rows::from_row;
 use super::text::{check_text, shortened};
 use super::{Catalog, CatalogError, now, on, time_of};
 
-/// Time until every node has read that a forge controls access to its repositories.
+/// Time that all nodes need to learn that a forge controls access to its repositories.
 const PROPAGATION_MILLIS: i64 = 2_000;
 
 #[derive(Clone, Debug)]
@@ -54,13 +54,13 @@ pub struct Connection {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConnectedCounts {
-    /// Repositories on the forge that pass the filter. The other numbers count some of these.
+    /// Repositories on the forge that pass the filter. The other counts are subsets of this one.
     pub wanted: u64,
     pub added: u64,
     pub failed: u64,
     /// Added, but cannot be fetched or indexed.
     pub broken: u64,
-    /// The forge's description is incomplete.
+    /// Repositories that the forge describes incompletely.
     pub untold: u64,
     pub private: u64,
     pub issues_error: Option<String>,
@@ -146,9 +146,8 @@ macro_rules! connection_columns {
 }
 
 impl Catalog {
-    /// Adds a connection, or changes the one that the tenant has for the URL. Returns it, and
-    /// whether it is new. Once a forge decides who finds its repositories, only
-    /// [`Catalog::decide_by_policies`] ends that.
+    /// Adds a connection, or updates the tenant's connection with the same URL. Returns the connection and whether it
+    /// is new. An update cannot turn off the forge's access control; only [`Catalog::decide_by_policies`] does.
     pub async fn connect(&self, new: &NewConnection) -> Result<(Connection, bool), CatalogError> {
         check_text("the URL", &new.url)?;
         check_text("the filter", &new.filter)?;
@@ -287,8 +286,7 @@ impl Catalog {
         until: OffsetDateTime,
     ) -> Result<(), CatalogError> {
         let set = on!(self, pool => sqlx::query(
-            // After a failure, the permissions that were read before do not become valid for
-            // longer.
+            // Extending the lease also extends the validity of the stored readers, unless the last poll failed.
             "UPDATE codesearch_connections SET held_until = $2, \
              readers_at = CASE WHEN attempts = 0 THEN $3 ELSE readers_at END WHERE id = $1",
         )
@@ -301,8 +299,8 @@ impl Catalog {
         set.map_err(CatalogError::database("keeping a connection"))
     }
 
-    /// Requests a poll as soon as a node is free, or after the running one. With `has_new_members`,
-    /// the poll also reads the repositories' readers.
+    /// Requests a poll, which starts when a node is free and no other poll of the connection runs. With
+    /// `has_new_members`, the poll also reads the repositories' readers.
     pub async fn request_poll(&self, id: Uuid, has_new_members: bool) -> Result<(), CatalogError> {
         let set = on!(self, pool => sqlx::query(
             "UPDATE codesearch_connections SET is_asked = TRUE, has_new_members = has_new_members OR $2 \
@@ -337,7 +335,7 @@ impl Catalog {
         let (code, message) =
             failure.map_or((None, None), |(code, message)| (Some(code), Some(shortened(message))));
         let kept = on!(self, pool => sqlx::query(
-            // Permissions stay valid during a pause that the forge demands.
+            // The stored readers stay valid while the forge's rate limit delays the next poll.
             "UPDATE codesearch_connections SET held_until = 0, next_look_at = $2, last_error = $3, last_error_code = $4, \
              attempts = CASE WHEN $4 IS NULL THEN 0 ELSE attempts + 1 END, \
              readers_at = CASE WHEN $4 = 'forge-limited' AND attempts = 0 THEN $2 ELSE readers_at END, \

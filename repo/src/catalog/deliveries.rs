@@ -1,5 +1,4 @@
-//! Webhook messages that were handled. A forge repeats a message that was not answered, and any
-//! node may receive it.
+//! Deduplicates webhook messages. A forge resends unanswered messages, and any node may receive them.
 
 use std::time::Duration;
 
@@ -10,16 +9,16 @@ const RETENTION: Duration = Duration::from_secs(4 * 24 * 3600);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
-    /// The caller has to handle it.
+    /// The caller has reserved the message and must handle it.
     New,
     Handled,
-    /// Another caller is handling it.
+    /// Another caller is handling the message.
     InProgress,
 }
 
 impl Catalog {
-    /// Reserves a message for the caller until [`Catalog::end_delivery`], or for `lease` if the
-    /// node stops before that; the message is then handled when the forge repeats it.
+    /// Reserves a message until [`Catalog::end_delivery`]. If the node dies first, the reservation expires after
+    /// `lease`, and the message is handled when the forge resends it.
     pub async fn begin_delivery(
         &self,
         digest: &str,
@@ -54,7 +53,7 @@ impl Catalog {
         .await);
         Ok(match row.map_err(failed())? {
             Some((true,)) => Delivery::Handled,
-            // A row that is gone by now was released a moment ago.
+            // A missing row means that another caller has just released the message.
             Some((false,)) | None => Delivery::InProgress,
         })
     }

@@ -22,9 +22,9 @@ pub struct ForgeDescription {
 }
 
 impl Catalog {
-    /// Applies a forge's description to a repository and its other parts. Returns whether anything
-    /// changed. A new name or URL causes a fetch. Otherwise only an existing job is repeated, as it
-    /// may have started with the old description.
+    /// Applies a forge's description to a repository and its other parts. Returns whether anything changed. A new name
+    /// or URL triggers a fetch. Other changes only rerun an existing job, which may have started with the old
+    /// description.
     pub async fn describe(
         &self,
         id: RepositoryId,

@@ -1,4 +1,3 @@
-//! Errors of the catalog.
 
 use aeterna_access::audit::BrokenChain;
 use time::OffsetDateTime;
@@ -68,7 +67,7 @@ impl CatalogError {
         move |source| Self::Database { action, source }
     }
 
-    /// Returns a stable word for programs: the `code` of a problem document.
+    /// Returns a stable identifier for programs: the `code` of a problem document.
     pub fn code(&self) -> &'static str {
         match self {
             Self::Fenced { .. } => "fenced",

@@ -7,11 +7,10 @@ use std::time::Duration;
 use sqlx::postgres::PgConnection;
 use sqlx::{Error, Executor, Row};
 
-/// Age up to which a connection that refuses changes is reused: while the whole database is
-/// read-only, a new one would be no better. It is shorter than [`RETRY_AFTER`], so that a retry
-/// never gets an old connection.
+/// Maximum age at which a read-only connection is reused. Some reuse avoids constant reconnects while the whole
+/// database is read-only. Shorter than [`RETRY_AFTER`], so that a retry always gets a new connection.
 pub(super) const READ_ONLY_LIFETIME: Duration = Duration::from_millis(250);
-/// Wait before a refused change is tried again, on another connection.
+/// Delay before a refused write is retried on another connection.
 pub(super) const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 /// PostgreSQL's `read_only_sql_transaction`; the statement changed nothing.

@@ -26,12 +26,13 @@ impl JobSource {
 #[derive(Debug, Default)]
 pub(crate) struct FairOrder {
     started: u64,
-    /// Number of the last job that started, by tenant and by host.
+    /// Sequence number of the most recently started job of each tenant and host.
     last: HashMap<u64, u64>,
 }
 
 impl FairOrder {
-    /// Returns the jobs that are not running, next one first. Jobs of one host keep their order.
+    /// Returns the jobs that are not running, in the order in which they should start. Jobs of one host keep their
+    /// order.
     pub(crate) fn order(
         &mut self,
         mut jobs: Vec<(JobSource, Job)>,

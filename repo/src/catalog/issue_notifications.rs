@@ -30,7 +30,7 @@ impl Catalog {
         inserted.map_err(CatalogError::database("recording what a forge tells of an issue"))
     }
 
-    /// Returns the numbers of the issues to read again, each with the id of its last notification.
+    /// Returns the issues to read again: each issue number with the id of its last notification.
     pub async fn issue_notifications(
         &self,
         connection: Uuid,

@@ -40,7 +40,7 @@ impl JobKind {
 pub struct Job {
     pub repository: RepositoryId,
     pub kind: JobKind,
-    /// Grows with each request; a job that was requested again while it ran is not done.
+    /// Incremented by each request, so that a job requested again while running is not deleted when it ends.
     pub request: i64,
     pub attempts: u32,
     /// Earliest start, in milliseconds since 1970; `None` if the job was given up.
@@ -48,8 +48,8 @@ pub struct Job {
 }
 
 impl Job {
-    /// Returns the milliseconds until the job may start, or `None` if it was given up. A wait of
-    /// more than `longest` was stored by a clock that was ahead, and counts as over.
+    /// Returns the milliseconds until the job may start, or `None` if it was given up. A delay above `longest` can only
+    /// come from a clock that was ahead, and counts as elapsed.
     pub fn waits(&self, now: i64, longest: i64) -> Option<i64> {
         let left = self.next_attempt_at?.saturating_sub(now);
         Some(if left > longest { 0 } else { left.max(0) })
@@ -91,8 +91,8 @@ fn job(row: JobRow) -> Result<Job, CatalogError> {
 }
 
 impl Catalog {
-    /// Requests a job, and resets its attempts. A stronger job that was requested before stays:
-    /// remove over reindex over sync.
+    /// Requests a job and resets its attempts. If a job exists, the stronger kind wins: remove, then reindex, then
+    /// sync.
     pub async fn request_job(&self, id: RepositoryId, kind: JobKind) -> Result<(), CatalogError> {
         in_transaction!(self, "asking for a job", tx => request_job!(tx, id.0, kind));
         Ok(())
@@ -183,10 +183,9 @@ impl Catalog {
         Ok(self.quiet_repositories(before).await?.into_iter().map(|one| one.id).collect())
     }
 
-    /// Returns the repositories without a planned job that have not changed since `before`; if the
-    /// catalog is fenced, only those of its shard. A change equally far in the future was stored by
-    /// a clock that was ahead, and counts as old. Ready repositories whose forge reports pushes are
-    /// left out.
+    /// Returns the repositories that have no planned job and have not changed since `before`. A fenced catalog returns
+    /// only those of its shard. A timestamp as far in the future as `before` is in the past comes from a wrong clock,
+    /// and counts as old. Ready repositories whose forge reports pushes are left out.
     pub async fn quiet_repositories(
         &self,
         before: i64,

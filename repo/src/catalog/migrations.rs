@@ -54,12 +54,11 @@ const FIRST_RELEASE: i64 = 20_261_122_000_012;
 /// Table that records the migrations up to `FIRST_RELEASE`. Nodes of the first release do not start
 /// if it contains others.
 const FIRST_LEDGER: &str = "_sqlx_migrations";
-/// Table that records later migrations. Nodes ignore unknown entries in it, so that nodes of the
-/// previous release can still restart while a cluster is upgraded. Migrations must keep the tables
-/// usable for them.
+/// Table that records later migrations. Nodes ignore unknown entries in it, so that nodes of the previous release can
+/// still restart during an upgrade. Migrations must therefore stay compatible with that release.
 const LEDGER: &str = "codesearch_migrations";
-/// From this migration on, each has a separate transaction, so that its locks end before the next
-/// one begins.
+/// This migration and all later ones run in separate transactions, so that each releases its locks before the next
+/// begins.
 const FIRST_ALONE: i64 = 20_261_222_000_011;
 
 /// Returns the migrators for SQLite in order, each with the table that records its migrations.
@@ -71,8 +70,7 @@ pub(super) fn postgres() -> Vec<(&'static str, Migrator)> {
     migrators(|(_, _, postgres)| postgres)
 }
 
-/// Applies the missing migrations. The compiler does not accept the future of `Migrator::run` as
-/// `Send`.
+/// Applies the missing migrations. Replaces `Migrator::run`, whose future the compiler does not accept as `Send`.
 pub(super) async fn apply<C: Migrate>(
     migrator: &Migrator,
     connection: &mut C,
@@ -118,8 +116,8 @@ fn migrators(statements: fn(Entry) -> &'static str) -> Vec<(&'static str, Migrat
         let ledger = if is_first { FIRST_LEDGER } else { LEDGER };
         let mut migrator = Migrator::with_migrations(group.to_vec());
         migrator.set_ignore_missing(true);
-        // The lock would belong to the session, which a pooler keeps after an error. Callers ensure
-        // that only one node applies migrations at a time.
+        // sqlx's lock belongs to the session, and a pooler keeps the session open after an error. Instead, callers
+        // ensure that only one node applies migrations at a time.
         migrator.set_locking(false);
         migrator.dangerous_set_table_name(ledger);
         (ledger, migrator)

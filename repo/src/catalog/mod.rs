@@ -96,7 +96,7 @@ use crate::config::DatabaseUrl;
 #[doc(hidden)]
 pub use crate::compat::catalog::*;
 
-/// Limit for waiting on another writer's lock or for a free connection, in SQLite.
+/// SQLite's timeout for another writer's lock, and for a free connection.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs a block with `$pool` bound to the pool of the database in use.
@@ -109,7 +109,7 @@ macro_rules! on {
     };
 }
 
-/// Like [`on`], for reads: a replica answers if one is up to date, and the database if that fails.
+/// Like [`on`], for reads: uses an up-to-date replica if there is one, and falls back to the primary.
 macro_rules! read {
     ($catalog:expr, $pool:ident => $body:expr) => {
         match &$catalog.pool {
@@ -181,9 +181,9 @@ macro_rules! check_fence {
     };
 }
 
-/// Numbers a change of a repository within its shard, in the transaction that makes it. Outside of
-/// a cluster, nothing is counted. The fence check has locked the shard's row, so a reader that sees
-/// one number also sees every change before it.
+/// Assigns the shard's next change number to a repository, in the transaction that changes the repository. Does nothing
+/// outside of a cluster. The fence check has locked the shard's row, so a reader that sees a number also sees all
+/// changes with lower numbers.
 macro_rules! count_change {
     ($catalog:expr, $tx:ident, $id:expr) => {
         if let Some(fence) = $catalog.fence {
@@ -209,8 +209,8 @@ macro_rules! count_change {
     };
 }
 
-/// Makes every node reload the readers of repositories; used by transactions that add or remove
-/// one. Writes nothing unless a connection provides readers.
+/// Makes every node reload the readers of repositories. Transactions that add or remove a repository call this. Writes
+/// nothing unless a connection provides readers.
 macro_rules! count_repositories {
     ($tx:ident) => {
         sqlx::query(

@@ -41,8 +41,8 @@ macro_rules! record_former_name {
 pub(super) use record_former_name;
 
 impl Catalog {
-    /// Changes the name and branches of a repository and its other parts. Only the job that follows
-    /// changes `updated_at`, as clients use that to wait for the job.
+    /// Changes the name and branches of a repository and its other parts. `updated_at` is left to the resulting job,
+    /// because clients poll that column to wait for the job.
     pub async fn update_repository(
         &self,
         id: RepositoryId,
@@ -106,7 +106,7 @@ impl Catalog {
         Ok(if changed { UpdateOutcome::Changed } else { UpdateOutcome::Same })
     }
 
-    /// Returns the tenant's repository with this name, or else the last one that had it.
+    /// Returns the tenant's repository with this name, or else the repository that last had the name.
     pub async fn find_named(
         &self,
         tenant: &str,

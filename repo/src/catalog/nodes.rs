@@ -6,7 +6,7 @@ use super::{Catalog, CatalogError, now, on};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeReport {
     pub name: String,
-    /// Grows with each start.
+    /// Increases with each start of the node.
     pub generation: u64,
     pub http: String,
     pub grpc: String,
@@ -44,7 +44,7 @@ impl NodeStatus {
 pub struct NodeRow {
     /// Name of the node.
     pub shard_id: String,
-    /// Grows with each start.
+    /// Increases with each start of the node.
     pub generation: i64,
     /// `active`, `draining`, `stopped` or `dead`.
     pub status: String,
@@ -60,8 +60,8 @@ fn number(value: u64) -> i64 {
 }
 
 impl Catalog {
-    /// Writes the row of a node. The row stays unchanged if it is from a later start, or if the
-    /// node has stopped since this start.
+    /// Writes the row of a node, unless the stored row has a later generation, or has the same generation and is marked
+    /// as stopped.
     pub async fn write_node(&self, node: &NodeReport) -> Result<(), CatalogError> {
         let written: Result<(), _> = on!(self, pool => sqlx::query(
             "INSERT INTO code_search_indexer_shards (shard_id, generation, http, grpc, version, status, \

@@ -1,4 +1,4 @@
-//! Pages of all repositories, so that only a few are in memory at a time.
+//! Reads all repositories page by page, to bound memory use.
 
 use sqlx::AssertSqlSafe;
 use uuid::Uuid;

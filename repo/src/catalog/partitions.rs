@@ -16,11 +16,11 @@ pub(super) const AUDIT: &str = "codesearch_audit";
 pub(super) const USAGE: &str = "codesearch_usage";
 
 const DAYS_AHEAD: i64 = 93;
-/// Limit of partitions that are created at a time; more are missing if no node has run for years.
+/// Maximum number of partitions created in one call. Only reached if no node has run for years.
 const MAX_NEW_PARTITIONS: usize = 24;
 
-/// Lets one node at a time change partitions. Locking repositories first prevents deadlocks, as
-/// other transactions also lock them before their events.
+/// Lets one node at a time change partitions. Locks the table of repositories, because other transactions lock it
+/// before the table of events, and the opposite order could deadlock.
 const LOCK: &str = "SET LOCAL lock_timeout = '5s'; \
      LOCK TABLE codesearch_repositories IN SHARE ROW EXCLUSIVE MODE";
 
@@ -29,8 +29,8 @@ const LOCK: &str = "SET LOCAL lock_timeout = '5s'; \
 type Partition = (String, Option<i64>);
 
 impl Catalog {
-    /// Creates the partitions of this month and the next ones. Drops those of events and usage that
-    /// end before the day `first`, in days since 1970. Does nothing in SQLite.
+    /// Creates the partitions for this month and the following months. Drops event and usage partitions that end before
+    /// the day `first`, in days since 1970. Does nothing in SQLite.
     pub async fn maintain_partitions(&self, first: i64) -> Result<(), CatalogError> {
         for table in [EVENTS, AUDIT, USAGE] {
             let make = |existing: &[Partition]| {
@@ -99,7 +99,7 @@ async fn partitions<'c>(
     .await
 }
 
-/// Returns the months without partitions, each as its first day and that of the next month.
+/// Returns the months without partitions, each as its first day and the first day of the next month.
 fn missing(last: Option<i64>, today: i64) -> impl Iterator<Item = (Date, Date)> {
     let first = last.unwrap_or(today);
     let month = first_of_month(time_of(first.saturating_mul(DAY_MILLIS)).date());
@@ -139,8 +139,8 @@ fn drop_statements(table: &str, partition: &str) -> String {
     if table != AUDIT {
         return drop;
     }
-    // Each remaining chain begins after the newest record that is dropped. Appends lock chains in
-    // the same order.
+    // Moves the start of each tenant's chain past its newest dropped record. Chains are locked in tenant order, as
+    // appends do, to avoid deadlocks.
     format!(
         "SELECT 1 FROM codesearch_audit_chains ORDER BY tenant FOR UPDATE; \
          UPDATE codesearch_audit_chains c SET expired_sequence = newest.sequence, expired_hash = newest.hash \

@@ -8,7 +8,7 @@ use super::{Catalog, CatalogError, now, on, time_of};
 
 impl Catalog {
     pub async fn record_sign_in(&self, caller: &Caller) -> Result<(), CatalogError> {
-        // All keys are text, so writing it as JSON cannot fail.
+        // All map keys are strings, so JSON serialisation cannot fail.
         let text = serde_json::to_string(caller).unwrap_or_default();
         let stored = on!(self, pool => sqlx::query(
             "INSERT INTO codesearch_people (tenant, principal, caller, signed_in_at) \

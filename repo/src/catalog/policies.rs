@@ -69,7 +69,7 @@ fn number(version: i64) -> u64 {
     u64::try_from(version).unwrap_or(0)
 }
 
-/// Converts a version for the database. One that is too large becomes higher than all stored ones.
+/// Converts a version number for the database, saturating at `i64::MAX`.
 fn stored(version: u64) -> i64 {
     i64::try_from(version).unwrap_or(i64::MAX)
 }
@@ -99,8 +99,7 @@ impl Catalog {
         Ok(newest.map_or(0, number))
     }
 
-    /// Returns versions without their documents, newest first. `before` is the last one of the
-    /// previous page.
+    /// Returns versions without their documents, newest first. `before` is the last version of the previous page.
     pub async fn policy_versions(
         &self,
         before: Option<u64>,

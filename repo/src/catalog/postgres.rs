@@ -35,12 +35,12 @@ use crate::config::DatabaseUrl;
 /// Limit for getting a connection. It is shorter than the deadline of a forwarded request, so that
 /// the caller learns that the database is unavailable.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The same limit for a replica, which is short because the database can answer instead.
+/// Connect timeout for a replica. It is short because the primary can answer instead.
 const REPLICA_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// Limit for the test of a pooled connection, after which a new one replaces it.
+/// Timeout for pinging a pooled connection. A connection that misses it is replaced.
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
-/// Limit for each part of an answer. It is longer than the locks of a paused node's transaction
-/// last, for which the server may have to wait.
+/// Timeout for each part of an answer. It exceeds the time for which a paused node's transaction can hold locks,
+/// because a statement may have to wait for those locks.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -52,7 +52,7 @@ const BEGIN: &str = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '10s
 
 /// Lets one node at a time change the tables, until its transaction ends.
 const LOCK_TABLES: &str = "SELECT pg_advisory_xact_lock(hashtext('codesearch_migrations'))";
-/// A pooler's session may have prepared statements of another node, with names that sqlx uses next.
+/// Behind a pooler, the session may hold another node's prepared statements, whose names would collide with sqlx's.
 const FORGET_STATEMENTS: &str = "DEALLOCATE ALL";
 /// URL parameter that turns off prepared statements when it is 0.
 const STATEMENTS: &str = "statement-cache-capacity";
@@ -66,7 +66,7 @@ pub(super) struct Connections {
     refusal: Arc<ConnectErrorProbe>,
     /// Whether the server refused changes when it was last asked.
     is_read_only: Arc<AtomicBool>,
-    /// Time at which a connection was last acquired, and the server therefore answered.
+    /// Time at which a connection was last acquired, which proves that the server was reachable.
     taken: Arc<Mutex<Option<Instant>>>,
 }
 
@@ -79,8 +79,8 @@ pub(super) enum Role {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Session {
     Connection,
-    /// One transaction: a pooler such as PgBouncer may use another session for the next one. Each
-    /// statement then runs in a transaction, and prepared statements are not reused.
+    /// The session lasts for one transaction, as behind PgBouncer. Every statement then runs in a transaction, and
+    /// prepared statements are not reused.
     Transaction,
 }
 
@@ -90,7 +90,7 @@ pub(super) struct Lease {
     health: ConnectionHealth,
 }
 
-/// A transaction; it is rolled back unless it is committed.
+/// Rolls back on drop unless it was committed.
 #[derive(Debug)]
 pub(super) struct LeasedTransaction<'a> {
     transaction: Transaction<'a, Postgres>,
@@ -211,7 +211,8 @@ impl Connections {
             if self.session == Session::Transaction {
                 with_timeout(work.execute(FORGET_STATEMENTS)).await.map_err(failed())?;
             }
-            // This check needs no lock, as a node that was paused during its start may hold it.
+            // Check without the migration lock first, because a node that was paused during its startup may hold that
+            // lock.
             let mut look = with_timeout(work.begin()).await.map_err(failed())?;
             let applied = migrations::are_applied(&mut *look, ledger, &migrator);
             let applied = timeout(ANSWER_TIMEOUT, applied).await;
@@ -284,7 +285,7 @@ impl Lease {
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        // The pool waits until the server has finished everything, which may take forever.
+        // The pool waits for the server to finish pending statements, which may take forever.
         let returned = self.connection.return_to_pool();
         if self.health.is_broken() {
             // Dropping `returned` closes the connection.
@@ -302,7 +303,7 @@ impl LeasedTransaction<'_> {
     }
 }
 
-/// A statement that stays prepared only if the next statement has the same session.
+/// A query that is cached as a prepared statement only if the connection keeps its session.
 struct SessionQuery<E> {
     query: E,
     session: Session,

@@ -5,9 +5,9 @@ use sqlx::Error;
 
 use super::postgres::Connections;
 
-/// Creates the index for finding repositories by part of their names. A migration tries it once,
-/// but services such as Azure may allow the extension only later. The extension may be in any
-/// schema, so its operators are looked up there.
+/// Creates the index for substring searches of repository names. A migration tries this once, but on services such as
+/// Azure an administrator may enable the extension later. The extension can be in any schema, so the statement looks up
+/// its schema.
 const INDEX_NAMES: &str = "SET LOCAL lock_timeout = '5s'; \
      DO $$ DECLARE place TEXT; BEGIN \
        CREATE EXTENSION IF NOT EXISTS pg_trgm; \
@@ -17,8 +17,7 @@ const INDEX_NAMES: &str = "SET LOCAL lock_timeout = '5s'; \
          ON codesearch_repositories USING gin (LOWER(name) %I.gin_trgm_ops)', place); \
      END $$";
 
-/// Selects the database if its indexes were made with another version of the collation than the
-/// system has now.
+/// Returns a row if the database's indexes were built with a different collation version than the system's current one.
 const COLLATION: &str = "SELECT FORMAT('%I', datname), datcollversion, \
        pg_database_collation_actual_version(oid) FROM pg_database \
      WHERE datname = current_database() \

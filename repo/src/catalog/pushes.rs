@@ -1,7 +1,7 @@
 //! The queue of pushes that alerts have not evaluated yet.
 //!
-//! The transaction that records an indexing also queues its pushes, and the one that records the
-//! events of a push removes it. So each push is evaluated until its events are stored, and no longer.
+//! A push is queued in the transaction that records the indexing, and dequeued in the transaction that records the
+//! resulting alert events. A failed evaluation is therefore retried, and a successful one is recorded exactly once.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::alerts::{NewAlertEvent, record_alert_events};
 use super::{Catalog, CatalogError, Fence, in_transaction, millis, on, time_of};
 
-/// Number of queued pushes of a revision, beyond which further ones extend the last.
+/// Maximum number of queued pushes per revision. Further pushes are merged into the newest queued push.
 pub(super) const MAX_QUEUED: i64 = 100;
 
 /// A change of one revision, between two indexings.
@@ -22,7 +22,8 @@ pub struct Push {
     pub repository: RepositoryId,
     number: i64,
     pub revision: String,
-    /// The former commit. For a new revision, a commit of another one, if there is any.
+    /// The revision's commit before the push. A new revision is compared with the default branch, or else with any
+    /// previously indexed revision; `None` if there is neither.
     pub base: Option<String>,
     pub is_new: bool,
     pub commit: String,
@@ -30,17 +31,17 @@ pub struct Push {
 }
 
 impl Push {
-    /// Returns a text that is the same on every node, and differs from that of every other push.
+    /// Returns a unique key for this push, which is the same on every node.
     pub fn key(&self) -> String {
         format!("{}:{}:{}:{}", self.repository, millis(self.indexed_at), self.number, self.commit)
     }
 }
 
-/// Commits by the names of their revisions.
+/// Maps revision names to commit ids.
 pub(super) type Revisions = BTreeMap<String, String>;
 
-/// Lists the name, base and commit of each revision that has changed, and whether it is new.
-/// Revisions that only another selection of branches has added are no pushes.
+/// Returns `(name, base, commit, is_new)` for each changed revision. If the repository's branch globs changed
+/// (`is_same_selection` is false), new revisions are skipped: they were selected, not pushed.
 pub(super) fn changes<'a>(
     (before, now): (&'a Revisions, &'a Revisions),
     default_branch: Option<&str>,
@@ -59,9 +60,11 @@ pub(super) fn changes<'a>(
     now.iter().filter_map(change).collect()
 }
 
-/// Queues what has changed in a repository since the last call, if its tenant has alerts. The first
-/// call only records the revisions. Without `$is_fetched`, the recorded ones are kept, as a restored
-/// mirror may be older than what was evaluated.
+/// Compares a repository's indexed revisions with those recorded by the previous call, and queues a push for each
+/// change if the tenant has an active alert. The first call only records the revisions.
+///
+/// If `$is_fetched` is false, nothing is queued and the recorded revisions are kept, because a restored mirror may be
+/// older than the commits that alerts have already evaluated.
 macro_rules! queue_pushes {
     ($tx:ident, $id:expr, $is_fetched:expr) => {{
         use $crate::catalog::pushes::{MAX_QUEUED, Revisions, changes};
@@ -138,7 +141,7 @@ macro_rules! queue_pushes {
                  indexed_at = excluded.indexed_at",
             )
             .bind($id)
-            // A map of texts can always be written as JSON.
+            // JSON serialisation of a map of strings cannot fail.
             .bind(serde_json::to_string(&revisions).unwrap_or_default())
             .bind(&branches)
             .bind(indexed_at)
@@ -155,8 +158,8 @@ impl Catalog {
         self.fence
     }
 
-    /// Queues the pushes that nodes of earlier releases have indexed, in the shard of the fence or
-    /// else in all repositories.
+    /// Queues the pushes that were indexed by nodes of earlier releases, which have no queue. A fenced catalog covers
+    /// only the repositories of its shard.
     pub async fn queue_missed_pushes(&self) -> Result<(), CatalogError> {
         let ids: Result<Vec<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(
             "SELECT r.id FROM codesearch_repositories r \
@@ -169,7 +172,7 @@ impl Catalog {
         .await);
         for (id,) in ids.map_err(CatalogError::database("looking for missed pushes"))? {
             in_transaction!(self, "queueing pushes for alerts", tx => {
-                // The lock makes a job of the repository wait, which would queue the same pushes.
+                // Locks the repository's row, so that a concurrent indexing job cannot queue the same pushes.
                 sqlx::query("UPDATE codesearch_repositories SET indexed_at = indexed_at WHERE id = $1")
                     .bind(id)
                     .execute(&mut *tx)
@@ -215,7 +218,8 @@ impl Catalog {
         Ok(row.map_err(CatalogError::database("reading a push"))?.map(push))
     }
 
-    /// Changes nothing if the push is no longer queued.
+    /// Dequeues a push and records its events in one transaction. Does nothing if the push was already dequeued, or if
+    /// a later push was merged into it.
     pub(crate) async fn finish_push(
         &self,
         push: &Push,

@@ -1,8 +1,7 @@
 //! Read replicas of a PostgreSQL database.
 //!
-//! A replica answers a read once it has replayed everything that was committed before, so that
-//! callers see their changes, whichever node made them. While the database is unavailable, replicas
-//! answer with the data that they have.
+//! A replica serves a read only after replaying everything that the primary had committed when the read began, so
+//! callers see their own writes on any node. While the primary is unavailable, replicas serve possibly stale data.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -19,18 +18,17 @@ use super::postgres::{Connections, Role, timeout_error};
 use crate::config::DatabaseUrl;
 
 const POSITION_TIMEOUT: Duration = Duration::from_secs(2);
-/// Pause after a failure, during which a server is not asked.
+/// Time for which a server is skipped after a failure.
 const BACKOFF: Duration = Duration::from_secs(5);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(20);
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(4);
 
-/// Selects the identity of the data, and the position in the log up to which commits are
-/// acknowledged.
+/// Selects an identifier of the database, and the WAL position up to which commits are acknowledged.
 const COMMITTED: &str = "SELECT CONCAT((SELECT system_identifier FROM pg_control_system()), '/', current_database()), \
      CAST(pg_wal_lsn_diff(CASE current_setting('synchronous_commit') \
        WHEN 'off' THEN pg_current_wal_insert_lsn() ELSE pg_current_wal_flush_lsn() END, '0/0') AS BIGINT)";
-/// Selects the same for a replica, with the position that it has replayed. A promoted replica
-/// writes a separate log.
+/// Selects a replica's database identifier and replayed WAL position. A promoted replica reports the position of its
+/// own WAL instead.
 const REPLAYED: &str = "SELECT CONCAT((SELECT system_identifier FROM pg_control_system()), '/', current_database()), \
      CAST(pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery() \
        THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END, '0/0') AS BIGINT)";
@@ -39,7 +37,7 @@ const REPLAYED: &str = "SELECT CONCAT((SELECT system_identifier FROM pg_control_
 pub(super) struct ReadReplicas {
     database: Connections,
     identity: String,
-    /// Newest known position of the database.
+    /// Newest known WAL position of the primary.
     committed: AtomicI64,
     database_pause: Backoff,
     all: Vec<ReadReplica>,
@@ -121,7 +119,7 @@ impl ReadReplicas {
         })))
     }
 
-    /// Returns a replica that has everything that was committed before.
+    /// Returns a replica that has replayed everything committed before this call.
     pub(super) async fn current(&self) -> Option<&ReadReplica> {
         let committed = self.committed().await;
         let first = self.reads.fetch_add(1, Ordering::Relaxed) % self.all.len().max(1);
@@ -133,9 +131,9 @@ impl ReadReplicas {
         None
     }
 
-    /// Returns the position of the database, or the newest known one while it is unavailable.
+    /// Returns the primary's WAL position, or the newest known position while the primary is unavailable.
     async fn committed(&self) -> i64 {
-        // Any answer ends the pause, so that a change after an outage is visible at once.
+        // Any answer from the primary ends the backoff, so that writes after an outage are visible at once.
         if self.database_pause.is_over_if(|began| self.database.have_answered_since(began)) {
             match position(&self.database, COMMITTED).await {
                 Ok((_, committed)) => {
@@ -163,10 +161,10 @@ impl ReadReplica {
         &self.connections
     }
 
-    /// Records that the replica failed to answer a read, which the database answers instead.
+    /// Records a failed read on this replica. The caller retries the read on the primary.
     pub(super) fn failed(&self, error: &Error) {
-        // The server cancels a statement that delays replay for too long; the next one may be
-        // quicker.
+        // A replica cancels statements that delay replay for too long. Such errors start no backoff, as the next
+        // statement may be faster.
         if !matches!(error, Error::Database(_)) {
             self.pause.begin();
         }

@@ -19,7 +19,7 @@ pub struct Readers {
     /// Maps each repository of issues to its code repository, whose readers also find the issues.
     pub issues: HashMap<RepositoryId, RepositoryId>,
     pub default_branches: HashMap<RepositoryId, String>,
-    /// All repositories, if a forge decides who finds any of them.
+    /// All repositories; empty unless a forge controls access to at least one.
     pub known: HashSet<RepositoryId>,
     /// Login names of the only people who may find a repository.
     pub of: HashMap<RepositoryId, Arc<HashSet<String>>>,
@@ -34,12 +34,12 @@ pub struct ReadersVersion {
     connections: i64,
     version_sum: i64,
     restrictions: i64,
-    /// Newest repository. Nodes of the first release add repositories without raising a counter.
+    /// Highest repository id. It reveals additions by nodes of the first release, which increment no counter.
     newest: Uuid,
 }
 
-/// Sets of login names by the JSON lists that they are read from. Most repositories of an
-/// organisation have the same readers, and share one set.
+/// Caches parsed sets of login names by their JSON text. Most repositories of an organisation have the same readers and
+/// share one set.
 #[derive(Default)]
 struct ReaderSets(HashMap<String, Arc<HashSet<String>>>);
 
@@ -69,7 +69,7 @@ fn add<K: std::hash::Hash + Eq>(
 #[derive(Default)]
 struct RestrictedPlaces {
     exact: HashMap<String, String>,
-    /// Keyed without the port, as a forge may have several.
+    /// Keyed without the port, because a forge may listen on several ports.
     of_host: HashMap<String, String>,
 }
 
@@ -85,7 +85,7 @@ impl RestrictedPlaces {
 }
 
 impl Catalog {
-    /// Returns the version of [`Catalog::readers`], or `None` while no forge provides any.
+    /// Returns the version of [`Catalog::readers`], or `None` while no forge provides readers.
     pub async fn readers_version(&self) -> Result<Option<ReadersVersion>, CatalogError> {
         let row: Result<(i64, i64, i64, i64), _> = on!(self, pool => sqlx::query_as(concat!(
             "SELECT COUNT(CASE WHEN o.by_forge OR o.restricts THEN 1 END), \
@@ -111,7 +111,8 @@ impl Catalog {
     }
 
     pub async fn readers(&self) -> Result<Readers, CatalogError> {
-        // Read first: the readers of a repository are stored before the repository.
+        // Read repositories before readers. Readers are written first, so every repository read here has its readers
+        // stored.
         let repositories: Result<Vec<(Uuid, String, String)>, _> = on!(self, pool => sqlx::query_as(
             "SELECT id, tenant, url FROM codesearch_repositories WHERE removed_at IS NULL \
              AND (EXISTS (SELECT 1 FROM codesearch_connections WHERE by_forge OR restricts) \
@@ -136,9 +137,10 @@ impl Catalog {
                 let mark = marks.get(&row.tenant)?.get(&place)?;
                 Some((mark, place))
             });
-            // Another forge decides: this one has a copy, or reports a URL that it does not serve.
+            // Another forge controls access to this URL. This row's forge only has a copy, or reports a URL that it
+            // does not serve.
             if mark.is_some_and(|(mark, place)| !mark.is_of(&forge_at(&row.forge_url), &place)) {
-                // This forge still decides about its issues.
+                // The row's forge still controls access to its own issues.
                 if let Some(id) = row.issues_id {
                     let issue_readers = row.issue_readers.as_ref().filter(|_| !row.is_outdated);
                     let readers = issue_readers.map_or(readers, |names_of| names.read(names_of));
@@ -214,8 +216,8 @@ impl Catalog {
         Ok(served.map(|(id, ..)| RepositoryId(id)).collect())
     }
 
-    /// Returns the repository that each repository of issues is about, and the default branches of
-    /// these.
+    /// Returns a map from each repository of issues to its code repository, and the default branches of the code
+    /// repositories.
     async fn issues_and_branches(
         &self,
     ) -> Result<(HashMap<RepositoryId, RepositoryId>, HashMap<RepositoryId, String>), CatalogError>

@@ -88,7 +88,7 @@ pub struct NewRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestOutcome {
     pub request: RepositoryRequest,
-    /// Whether the request is new; otherwise it may be another principal's.
+    /// Whether the request is new. An existing request may belong to another principal.
     pub created: bool,
 }
 
@@ -292,8 +292,8 @@ impl Catalog {
         rows.into_iter().map(RequestRow::into_request).collect()
     }
 
-    /// Decides on a pending request and returns it. Repeating a decision changes nothing and is no
-    /// error, whoever does it; `decided_by` then names the first principal.
+    /// Decides on a pending request and returns it. Repeating the same decision is a no-op, even for another principal;
+    /// `decided_by` keeps the first principal.
     ///
     /// # Errors
     /// [`CatalogError::AlreadyDecided`] if another decision was made, or
@@ -373,8 +373,8 @@ impl Catalog {
         failed.map_err(CatalogError::database("recording the failure of a request"))
     }
 
-    /// Returns approved requests of all tenants that have neither a repository nor a failure,
-    /// oldest first. The node that approved one may have crashed before it added the repository.
+    /// Returns approved requests of all tenants that have neither a repository nor a failure, oldest first. Such
+    /// requests remain if a node crashes between approving a request and adding the repository.
     pub async fn unfulfilled_requests(
         &self,
         limit: u32,

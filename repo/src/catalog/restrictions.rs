@@ -1,13 +1,12 @@
-//! Restrictions: rules from forges that only some people find a repository. This file decides when
-//! one begins and ends; `readers.rs` lists the people.
+//! Restrictions: a forge's rules that only some people may find a repository. This module starts and ends restrictions;
+//! `readers.rs` lists the permitted people.
 //!
-//! A restriction belongs to a place, which is the host, port and path of a repository. It stays
-//! when the connection that reported it is changed, recreated or removed, and it applies to every
-//! repository at the place, however that was added. It ends when the forge shows the repository to
-//! everyone.
+//! A restriction is keyed by a *place*: the host, port and path of a repository. It outlives the connection that
+//! reported it, and applies to every repository at that place, however the repository was added. It ends when the forge
+//! makes the repository public.
 //!
-//! A forge may report any URL, so it is trusted only for places at its own host and port, and for
-//! places that it restricted first: it may be connected by an internal name.
+//! A forge can report any URL, so it is trusted only for places on its own host and port, and for places that it
+//! restricted first. The second rule covers forges that are connected under an internal host name.
 
 use std::collections::{HashMap, HashSet};
 
@@ -89,8 +88,8 @@ pub(super) fn forge_at(url: &str) -> String {
     authority(url).unwrap_or_default()
 }
 
-/// Restricts a place, unless the connection's forge no longer controls access. If `$is_there`, the
-/// repository exists and replaces the identity of an earlier one with its name.
+/// Restricts a place, unless the connection's forge no longer controls access. `$is_there` means that the repository
+/// exists on the forge; its identity then replaces that of an earlier repository with the same name.
 macro_rules! restrict {
     ($tx:ident, ($connection:expr, $forge:expr), $place:expr, $identity:expr, $is_there:expr) => {
         sqlx::query(
@@ -173,8 +172,7 @@ impl Catalog {
         Ok(marks)
     }
 
-    /// Returns the restrictions of a tenant, for comparison with repositories that are now shown to
-    /// everyone.
+    /// Returns a tenant's restrictions, so that the caller can find those whose repositories have become public.
     pub async fn restrictions(&self, tenant: &str) -> Result<Restrictions, CatalogError> {
         let marks = self.all_restrictions().await?.remove(tenant).unwrap_or_default();
         let identities = marks.values().map(|mark| mark.identity.clone()).collect();
@@ -189,8 +187,7 @@ impl Catalog {
         Ok(Restrictions { places: marks, identities, taken })
     }
 
-    /// Ends the restrictions of repositories that a forge shows to everyone, if the forge is
-    /// trusted for them.
+    /// Ends the restrictions of repositories that a forge has made public, if the forge is trusted for their places.
     pub async fn end_restrictions(
         &self,
         by: &Connection,
@@ -277,8 +274,8 @@ impl Catalog {
         Ok(())
     }
 
-    /// Adds restrictions that nodes of the previous release have stored only with their
-    /// connections.
+    /// Imports restrictions from the connections' rows, which is the only place where nodes of the previous release
+    /// store them.
     pub(super) async fn adopt_legacy_restrictions(&self) -> Result<(), CatalogError> {
         self.restricted().await.map(drop)
     }
@@ -324,8 +321,8 @@ impl Catalog {
             let forge = forge_at(&row.forge_url);
             let of_tenant = marks.entry(row.tenant.clone()).or_default();
             if let Some(mark) = of_tenant.get_mut(&place) {
-                // A forge that was connected by an internal name may be connected by another name
-                // now.
+                // The forge may have been reconnected under another host name, in which case the restriction moves to
+                // the new name.
                 let is_left = !serves(&mark.forge, &place)
                     && !connected.contains(&(&*row.tenant, mark.forge.clone()));
                 if mark.forge != forge && (is_left || serves(&forge, &place)) {
@@ -335,7 +332,7 @@ impl Catalog {
                 continue;
             }
             in_transaction!(self, "recording who may find repositories", tx => {
-                // Locks the row, so that newer data from its forge is stored after this.
+                // Locks the row, so that a concurrent poll stores its newer data after this transaction.
                 let is_restricted = sqlx::query(
                     "UPDATE codesearch_connected SET readers = readers \
                      WHERE connection_id = $1 AND forge_id = $2 AND readers IS NOT NULL",

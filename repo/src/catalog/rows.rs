@@ -98,10 +98,9 @@ from_row!(RepositoryRow {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Record {
-    /// Progress, symbols and the position in the queue are missing, as only the worker and the
-    /// index have them.
+    /// Lacks progress, symbol readiness and queue position, which only the scheduler and the index know.
     pub repository: Repository,
-    /// Whether it was removed, and its files are still to be deleted.
+    /// Whether the repository was removed and its files are still to be deleted.
     pub removed: bool,
     /// The other parts in order, if the repository is indexed in several.
     pub others: Vec<Repository>,
@@ -162,7 +161,7 @@ impl RepositoryRow {
             default_branch: self.default_branch,
             symbols: Readiness::Pending,
             last_changes: Readiness::Pending,
-            // The caller sets it from the number of shards.
+            // The caller computes the shard from the id and the number of shards.
             shard: 0,
             attempts: u32::try_from(self.attempts.unwrap_or(0)).unwrap_or(u32::MAX),
             last_error: self.last_error,

@@ -1,4 +1,4 @@
-//! Repository sets and saved searches. The catalog stores their definitions without reading them.
+//! Repository sets and saved searches. Their definitions are opaque to the catalog.
 
 use time::OffsetDateTime;
 

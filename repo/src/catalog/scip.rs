@@ -1,4 +1,4 @@
-//! Uploaded SCIP indexes. The catalog stores their blocks without reading them.
+//! Uploaded SCIP indexes. Their blocks are opaque to the catalog.
 
 use aeterna_index::RepositoryId;
 use time::OffsetDateTime;
@@ -19,7 +19,7 @@ pub struct Upload {
     pub root: String,
     pub indexer: String,
     pub files: u64,
-    /// Size of these files.
+    /// Total size of the described source files.
     pub text_bytes: u64,
     pub stored_bytes: u64,
     pub created_at: OffsetDateTime,
@@ -28,9 +28,9 @@ pub struct Upload {
 type Row = (Uuid, String, String, String, i64, i64, i64, i64);
 
 impl Catalog {
-    /// Stores an upload in one transaction. It replaces an upload of the same commit, root and
-    /// indexer, and the oldest ones of the root and indexer. Returns false and changes nothing if
-    /// the repository has [`MAX_UPLOADS`] of other roots and indexers.
+    /// Stores an upload in one transaction. Replaces an upload with the same commit, root and indexer, and evicts the
+    /// oldest uploads of that root and indexer. Returns false and changes nothing if other roots and indexers already
+    /// have [`MAX_UPLOADS`] uploads in the repository.
     pub(crate) async fn add_scip_upload(
         &self,
         repository: RepositoryId,

@@ -27,7 +27,7 @@ impl Catalog {
         .await
         .map(drop));
         expired.map_err(CatalogError::database("deleting expired sessions"))?;
-        // All keys are text, so writing it as JSON cannot fail.
+        // All map keys are strings, so JSON serialisation cannot fail.
         let text = serde_json::to_string(session).unwrap_or_default();
         let inserted = on!(self, pool => sqlx::query(
             "INSERT INTO codesearch_sessions (hash, session, expires_at) VALUES ($1, $2, $3)",

@@ -38,8 +38,7 @@ impl Catalog {
         Self { fence: Some(fence), ..self.clone() }
     }
 
-    /// Raises the epoch under which a shard is changed. Waits for running changes under an earlier
-    /// one.
+    /// Raises a shard's epoch. Waits for running transactions under an earlier epoch.
     ///
     /// # Errors
     /// [`CatalogError::Fenced`] if the catalog has a later epoch.
@@ -119,7 +118,7 @@ impl Catalog {
         self.assign_shards(number_of).await
     }
 
-    /// Assigns the repositories that were added before the catalog belonged to a cluster.
+    /// Assigns shards to the repositories that were added before the catalog belonged to a cluster.
     async fn assign_shards(
         &self,
         number_of: impl Fn(RepositoryId) -> u32,

@@ -1,5 +1,5 @@
-//! The server that uses a database alone. Nodes of a cluster share their database, and have no row
-//! here.
+//! The lease by which a standalone server keeps other servers out of its database. Cluster nodes share their database
+//! and take no lease.
 
 use uuid::Uuid;
 
@@ -12,17 +12,16 @@ pub struct SoleServer {
     pub server: Uuid,
     /// Changes with each start.
     pub start: Uuid,
-    /// Display name.
     pub name: String,
-    /// Grows while the server runs.
+    /// Heartbeat counter.
     pub beats: i64,
 }
 
 from_row!(SoleServer { server, start, name, beats });
 
 impl Catalog {
-    /// Reserves the database for a server if it is free, if the server had it at its last start, or
-    /// if the other server's row still equals `silent`. Otherwise returns the other server.
+    /// Takes the lease if it is free, if this server held it before a restart, or if the holder's row still equals
+    /// `silent` (no heartbeat since that row was read). Otherwise returns the holder.
     pub async fn acquire_database(
         &self,
         new: &SoleServer,
@@ -57,7 +56,7 @@ impl Catalog {
         Ok(Some(other.map_err(failed())?.unwrap_or(nobody)))
     }
 
-    /// Records that a server still runs. Returns whether it still has the database.
+    /// Records a heartbeat. Returns whether the server still holds the lease.
     pub async fn renew_database(&self, start: Uuid) -> Result<bool, CatalogError> {
         let kept = on!(self, pool => sqlx::query(
             "UPDATE codesearch_server SET beats = beats + 1 WHERE start = $1",

@@ -51,8 +51,8 @@ impl Stage {
     }
 }
 
-/// Returns the SQL condition that, together with the state, selects repositories `r` in a stage. It
-/// follows the same rules as [`super::ArchiveStatus::stage`].
+/// Returns the SQL condition on archives that, combined with a condition on the state, selects the repositories (alias
+/// `r`) in a stage. Must agree with [`super::ArchiveStatus::stage`].
 pub(super) fn archive_condition(stage: Stage) -> String {
     let archiving = "a.phase = 'archiving' OR (a.phase = 'archived' AND NOT a.cleared)";
     let restoring = "(a.phase = 'restoring' AND r.state <> 'error')";

@@ -1,4 +1,4 @@
-//! Texts that both databases can store, and helpers for statements.
+//! Validation of strings for both databases, and helpers for building SQL statements.
 
 use serde_json::Value;
 

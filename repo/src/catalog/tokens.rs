@@ -12,7 +12,7 @@ use super::rows::{from_row, unreadable};
 use super::text::{check_text, json_list};
 use super::{Catalog, CatalogError, in_transaction, millis, now, on, time_of};
 
-/// Milliseconds between two records of a token's use.
+/// Minimum interval between updates of a token's last use, in milliseconds.
 const USE_PRECISION: i64 = 60_000;
 /// Milliseconds by which the clocks of nodes may differ. A time further in the future was written
 /// by a wrong clock.
@@ -154,8 +154,8 @@ impl Catalog {
         rows.into_iter().map(TokenRow::into_record).collect()
     }
 
-    /// Revokes a token and returns it, or `None` if the tenant has no such token. A token that was
-    /// revoked before keeps its time.
+    /// Revokes a token and returns it, or `None` if the tenant has no such token. Revoking it again keeps the first
+    /// revocation time.
     pub async fn revoke_token(
         &self,
         tenant: &str,
@@ -176,8 +176,8 @@ impl Catalog {
         row.map(TokenRow::into_record).transpose()
     }
 
-    /// Records that a token was used, at most once a minute for all nodes. `token` is the record as
-    /// it was read. Returns whether anything was written.
+    /// Records a token's use, at most once a minute across all nodes. `token` is the record that the caller read
+    /// earlier. Returns whether anything was written.
     pub async fn note_token_use(
         &self,
         token: &TokenRecord,

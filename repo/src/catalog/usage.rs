@@ -13,12 +13,12 @@ use super::{Catalog, CatalogError, Pool, in_transaction, now, on, read, time_of}
 pub(super) const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 /// Id that stands for all repositories of a tenant.
 const ALL: Uuid = Uuid::nil();
-/// Tenant whose rows record the days on which a node ran.
+/// Pseudo-tenant whose rows record the days on which a node ran.
 const NODES: &str = "";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UsageCounts {
-    /// For a repository, only searches that found something in it.
+    /// A repository's count includes only searches with results in that repository.
     pub searches: u64,
     pub reads: u64,
 }
@@ -115,9 +115,8 @@ impl Catalog {
         Ok(rows.into_iter().map(|(day,)| day).collect())
     }
 
-    /// Returns searchable repositories that were neither added nor used since a day, by id after
-    /// `after`. Pinned ones are left out. If the catalog is fenced, only repositories of its shard
-    /// are returned.
+    /// Returns a page of searchable, unpinned repositories that were neither added nor used since the given day,
+    /// ordered by id. A fenced catalog returns only repositories of its shard.
     pub(crate) async fn idle(
         &self,
         since: i64,

@@ -44,7 +44,8 @@ impl ColdStorage {
         mut about: ArchiveManifest,
         files: Vec<LocalFile>,
     ) -> Result<(String, u64), ColdError> {
-        // An interrupted upload may have left other bytes in a folder that was used before.
+        // Each attempt uses a new folder, because an interrupted upload may have left different bytes under the same
+        // keys.
         let folder = format!("{}/{id}/{}", layout::ARCHIVES, Uuid::now_v7().simple());
         let name = sanitize(&about.name);
         for local in files {
@@ -84,7 +85,7 @@ impl ColdStorage {
         let damaged = |detail| ColdError::Damaged { key: key.clone(), detail };
         let archived: ArchiveManifest =
             serde_json::from_slice(&text).map_err(|error| damaged(error.to_string()))?;
-        // The names become paths.
+        // The names are used as paths on disk, so they must be validated.
         match archived.files.keys().all(|name| layout::is_file_name(name)) {
             true => Ok(archived),
             false => Err(damaged("it names files that no mirror has".to_owned())),
@@ -154,7 +155,7 @@ fn sanitize(name: &str) -> String {
     name.replace("..", "__")
 }
 
-/// Returns the folder of an archive, which is below the root folder and the repository's folder.
+/// Returns an archive's folder: the first three segments of its bundle's key.
 fn folder_of(bundle: &str) -> &str {
     let end = bundle.match_indices('/').nth(2).map_or(bundle.len(), |(at, _)| at);
     &bundle[..end]

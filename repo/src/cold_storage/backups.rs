@@ -1,5 +1,5 @@
-//! Times of the last backups and of the last restore drill. Each job writes an object of its name,
-//! whose contents do not matter.
+//! Times of the last backups and of the last restore drill. Each backup job writes a marker object named after the job;
+//! only the object's modification time matters.
 
 use std::time::SystemTime;
 
@@ -13,7 +13,7 @@ const DRILL: &str = "drill";
 pub struct LastBackup {
     /// `bucket` or `database`.
     pub kind: &'static str,
-    /// Time at which it was finished; `None` if there is no backup.
+    /// Time at which the last backup finished; `None` if there is no backup.
     pub at: Option<SystemTime>,
 }
 

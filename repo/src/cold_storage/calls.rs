@@ -47,10 +47,9 @@ pub(crate) struct Calls {
     pub(super) folder: Option<PathBuf>,
     pub(super) shown: String,
     base: String,
-    /// Whether other nodes write here too. In this case, support for conditional writes is checked
-    /// before the first write.
+    /// Whether other nodes write to the store. If so, support for conditional writes is checked before the first write.
     is_shared: bool,
-    /// Set once that check has succeeded.
+    /// Set once the check for conditional writes has succeeded.
     pub(super) conditions: OnceCell<()>,
     pub(crate) limits: ColdLimits,
     slots: Arc<Semaphore>,
@@ -266,7 +265,7 @@ impl Calls {
         if self.put_new(key, &bytes).await? {
             return Ok(true);
         }
-        // An attempt whose answer was lost may have written it.
+        // An earlier attempt may have written the object although its response was lost.
         let stored = self.read(key, bytes.len() as u64).await;
         match stored {
             Ok(stored) => Ok(stored.as_ref() == Some(&bytes)),
@@ -275,7 +274,7 @@ impl Calls {
         }
     }
 
-    /// Writes an object unless it exists. Returns whether it did.
+    /// Writes an object unless it exists. Returns whether the object was written.
     pub(super) async fn put_new(&self, key: &str, bytes: &Bytes) -> Result<bool, ColdError> {
         let path = self.path(key)?;
         let _slot = self.slot().await;
@@ -440,16 +439,15 @@ fn fault(error: &object_store::Error) -> Fault {
     }
 }
 
-/// Codes of S3 and Azure for a write that conflicts with another one, or with the removal of the
-/// container. They do not tell whether the object exists.
+/// Error codes of S3 and Azure for a write that conflicts with another write or with the deletion of the container.
+/// They do not tell whether the object exists.
 const CONFLICTS: [&str; 2] = ["ConditionalRequestConflict", "ContainerBeingDeleted"];
 
-/// Code of S3 and Google Cloud Storage for an expired upload in parts. Some of the library's errors
-/// do not reveal that it has status 404.
+/// Error code of S3 and Google Cloud Storage for an expired multipart upload. Needed because some errors of
+/// `object_store` hide the status 404.
 const NO_UPLOAD: &str = "<Code>NoSuchUpload</Code>";
 
-/// Codes of S3 for a refusal. Not all of them come with status 401 or 403. An immediate repetition
-/// would have the same result.
+/// S3 error codes for refused requests, which are not retried. Not all of them come with status 401 or 403.
 const REFUSALS: [&str; 9] = [
     "403 Forbidden",
     "401 Unauthorized",

@@ -21,7 +21,7 @@ pub struct ClusterClaim {
 }
 
 impl ColdStorage {
-    /// Claims this cold storage for a cluster unless it is already claimed. Returns the valid claim.
+    /// Claims this cold storage for a cluster unless it is already claimed. Returns the winning claim.
     pub async fn claim(&self, mine: &ClusterClaim) -> Result<ClusterClaim, ColdError> {
         match self.read_claim().await? {
             Some(theirs) => Ok(theirs),

@@ -1,8 +1,7 @@
-//! Checks that the store supports the one condition that shards, claims and credentials rely on: an
-//! existing object is not written again.
+//! Checks that the store supports create-only writes, on which shards, claims and credentials rely.
 //!
-//! Some servers with S3's protocol ignore `If-None-Match`. With those, two nodes could own one
-//! shard and replace each other's manifests.
+//! Some S3-compatible servers ignore `If-None-Match`. On such a server, two nodes could own one shard and overwrite
+//! each other's manifests.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -22,12 +21,10 @@ const CONTENT: &[u8] = b"A test whether conditional writes work; it can be delet
 const UNKNOWN: [&str; 2] = ["NotImplemented", "501 Not Implemented"];
 
 impl ColdStorage {
-    /// Fails if the store ignores the condition of a write. The check is repeated until it succeeds
-    /// once. It leaves no object.
+    /// Checks that the store honours conditional writes. A success is cached, and the check leaves no object behind.
     ///
     /// # Errors
-    /// Fails with [`ColdError::Config`] if the condition is ignored, and with other errors if that
-    /// is still unknown.
+    /// [`ColdError::Config`] if the store ignores the condition. Any other error means that the check was inconclusive.
     pub async fn check_conditions(&self) -> Result<(), ColdError> {
         self.calls.check_conditions().await
     }

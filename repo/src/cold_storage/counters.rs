@@ -79,7 +79,7 @@ pub struct ColdFailure {
     pub reason: String,
 }
 
-/// Every caller retries within this time, so an older failure is over.
+/// Every caller retries within this time, so a failure that has not recurred for longer is considered over.
 const ONGOING_FOR: Duration = Duration::from_secs(150);
 
 #[derive(Clone, Debug)]

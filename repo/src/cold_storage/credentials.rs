@@ -10,8 +10,8 @@ use bytes::Bytes;
 use super::layout::{self, CREDENTIALS};
 use super::{ColdError, ColdStorage};
 
-/// Time for which older documents are kept. A slow node may still try to write under one of their
-/// numbers, and must find it taken.
+/// Time for which superseded documents are kept. A slow node may still try to create a document with an old number, and
+/// that write must fail.
 const RETENTION: Duration = Duration::from_secs(3600);
 /// Number of attempts to read the newest document, which may be removed meanwhile.
 const ATTEMPTS: usize = 4;

@@ -40,7 +40,7 @@ pub enum ColdError {
          its owner follows the shard map"
     )]
     Fenced { shard: u32, epoch: u64, by: Position },
-    /// A later owner has already uploaded the mirror.
+    /// A later owner of the shard has already uploaded the mirror.
     #[error("{place} was uploaded by a later owner ({by}) than the one under epoch {epoch}")]
     Outdated { place: ManifestScope, epoch: u64, by: Position },
     #[error("{action} {path}: {source}")]

@@ -29,19 +29,19 @@ pub struct ShardFence {
 }
 
 impl ShardFence {
-    /// Records the uploaded parts of large files in `file`, so that an interrupted upload continues
-    /// with the others, even after a restart.
+    /// Records the uploaded parts of large files in `file`, so that an interrupted upload resumes, even after a
+    /// restart.
     pub fn keep_parts_in(&mut self, file: PathBuf) {
         self.ledger = Some(file);
     }
 }
 
 impl ColdStorage {
-    /// Takes over a shard under an epoch. From then on, no manifest of an earlier owner counts, nor
-    /// one of another process under the same epoch. The new owner takes over the shard's content.
+    /// Takes over a shard and its content under an epoch. From then on, manifests from earlier owners, or from other
+    /// processes under the same epoch, are ignored.
     ///
-    /// The existing content is looked up after the fence is written. A former owner has therefore
-    /// either written before that, and its manifest is found, or it finds the fence.
+    /// The existing content is looked up after the fence is written. So a former owner's manifest is either found by
+    /// this lookup, or the former owner finds the fence.
     ///
     /// # Errors
     /// Fails with [`ColdError::Fenced`] if there is a manifest of a later epoch.
@@ -128,7 +128,7 @@ impl ColdStorage {
         self.newest_of(shard.into(), &positions).await
     }
 
-    /// Returns the last position above `above`, and the newest content among the manifests there.
+    /// Looks at the manifests after position `above`. Returns the highest position and the newest content among them.
     pub async fn newest_above(
         &self,
         shard: u32,
@@ -138,8 +138,8 @@ impl ColdStorage {
         Ok((positions.last().copied(), self.newest_of(shard.into(), &positions).await?))
     }
 
-    /// Reads the manifests that directly follow `after`, without a listing, so it misses those of
-    /// another owner. Returns the last position and the newest content among them.
+    /// Reads the manifests that directly follow `after`. This needs no listing, but misses the manifests of another
+    /// owner. Returns the highest position and the newest content found.
     pub async fn following(
         &self,
         shard: u32,

@@ -17,10 +17,9 @@ pub struct CollectedGarbage {
 }
 
 impl ColdStorage {
-    /// Removes replaced manifests and files that no manifest names, if they are older than `grace`
-    /// by the store's clock. The newest content and its files stay, and so does everything of later
-    /// epochs. Only the shard's owner may collect garbage. If the shard is taken over meanwhile,
-    /// nothing is removed that the new owner needs.
+    /// Removes superseded manifests and unreferenced files that are older than `grace` by the store's clock. Keeps the
+    /// newest content with its files, and all objects of later epochs. Only the shard's owner may call this. A
+    /// concurrent takeover is safe: no object that the new owner needs is removed.
     ///
     /// # Errors
     /// Fails with [`ColdError::Fenced`] if another writer has taken over the shard. After an error,
@@ -91,7 +90,8 @@ impl ColdStorage {
         for at in kept {
             match self.read_manifest(place, *at).await {
                 Ok(manifest) => named.extend(manifest.files().map(|(_, file)| file.key.clone())),
-                // The files of a lost manifest are unknown, but nothing can be restored from it either.
+                // The files of a lost manifest are unknown. Deleting them is safe, because the manifest cannot be
+                // restored.
                 Err(error) if error.is_lost() => {
                     tracing::warn!(%place, %error, "a manifest is lost");
                 }

@@ -26,7 +26,7 @@ impl<C> std::fmt::Debug for KeyFile<C> {
 }
 
 impl<C: 'static> KeyFile<C> {
-    /// Fails unless the file has a valid key now.
+    /// Fails if the file does not contain a valid key at this point.
     fn open(path: PathBuf, read: Read<C>) -> Result<Provider<C>>
     where
         C: Send + Sync,
@@ -63,7 +63,7 @@ impl<C: Send + Sync + 'static> CredentialProvider for KeyFile<C> {
     }
 }
 
-/// Returns credentials from the key file that a builder names, if it names one.
+/// Returns credentials from the builder's key file, if the builder has one.
 pub(super) fn google(
     builder: &GoogleCloudStorageBuilder,
 ) -> Result<Option<Provider<GcpCredential>>> {

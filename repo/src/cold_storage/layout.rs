@@ -33,8 +33,8 @@ pub(crate) const BACKUPS: &str = "backups";
 
 pub(crate) const ARCHIVES: &str = "archives";
 
-/// Position of a manifest among those of its shard. A new owner writes at a higher position, so a
-/// writer that finds one above its own no longer owns the shard.
+/// Position of a manifest in its shard's sequence of manifests. A new owner writes at a higher position, so a writer
+/// that finds a position above its own has lost the shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Position {
     pub epoch: u64,
@@ -121,8 +121,8 @@ pub(crate) fn files_of(place: ManifestScope, epoch: u64) -> String {
     format!("{}/{epoch:016x}", files(place))
 }
 
-/// Returns the key of a file. It contains the hash, so an interrupted upload can only have left the
-/// same bytes there.
+/// Returns the key of a file. The key contains the content's hash, so an object left by an interrupted upload has the
+/// same bytes.
 pub(crate) fn file(place: ManifestScope, epoch: u64, name: &str, sha256: &str) -> String {
     let hash = sha256.get(..16).unwrap_or(sha256);
     format!("{}/{name}.{hash}", files_of(place, epoch))

@@ -1,7 +1,6 @@
-//! Records on the local disk which parts of large files were uploaded, so that an interrupted
-//! upload continues with the others.
+//! Records on the local disk which parts of large files were uploaded, so that an interrupted upload can resume.
 //!
-//! The file is not synced. Without it, parts are uploaded again, which does no harm.
+//! The file is not synced. If it is lost, the parts are uploaded again.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -72,7 +71,7 @@ impl Ledger {
         self.change(|all| drop(all.remove(key)));
     }
 
-    /// Removes the uploads that are not wanted. The caller must abort them in the store.
+    /// Removes and returns the uploads whose keys `wanted` rejects. The caller must abort them in the store.
     pub(crate) fn take_others(
         &self,
         wanted: impl Fn(&str) -> bool,

@@ -87,7 +87,7 @@ impl ColdManifest {
         self.files().map(|(_, file)| file.bytes).fold(0, u64::saturating_add)
     }
 
-    /// Encodes two lines: the checksum of the second one, and the manifest.
+    /// Encodes two lines: a checksum, then the manifest that it covers.
     pub(crate) fn encode(&self) -> Result<Vec<u8>, ColdError> {
         let key = layout::manifest(self.place, self.position);
         let body = serde_json::to_vec(self)

@@ -1,7 +1,7 @@
 //! Git mirrors in cold storage: their refs, and bundles of their objects.
 //!
-//! Mirrors need no fence. Every uploaded state was a state of the remote, and after a restore the
-//! next fetch updates it. Of two states, that of the later owner counts.
+//! Mirrors need no fence: every uploaded state was once a state of the remote, and the next fetch after a restore
+//! brings it up to date. If two owners upload a mirror, the higher epoch wins.
 
 use std::collections::BTreeMap;
 

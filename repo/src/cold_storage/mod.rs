@@ -1,10 +1,9 @@
 //! Cold storage: an object store that outlives all nodes.
 //!
-//! Each shard has immutable files, and manifests that name them. A manifest is written once, at a
-//! position above all earlier ones, by a conditional write, so two writers cannot both get the same
-//! position. A new owner of a shard writes the next manifest under its epoch. A former owner that
-//! continues to write finds this manifest, and its own writes have no effect. Keys of files contain
-//! their hash, so no object is ever replaced by other content.
+//! Each shard has immutable files, and manifests that list them. A manifest is created by a conditional write at a
+//! position above all earlier manifests, so two writers cannot get the same position. A shard's new owner writes the
+//! next manifest under its epoch. If a former owner keeps writing, it finds that manifest, and its writes have no
+//! effect. File keys contain the content's hash, so no object is ever overwritten with different content.
 
 mod archive;
 mod audit;

@@ -19,7 +19,7 @@ use super::ledger::{Ledger, PendingUpload};
 const ACTION: ColdAction = ColdAction::Write;
 /// Error codes of S3 and Azure for lost or damaged parts of an upload.
 const LOST_PARTS: [&str; 3] = ["InvalidPart", "EntityTooSmall", "InvalidBlockList"];
-/// Failures of an upload without progress while the store answers, after which a new upload begins.
+/// An upload restarts from scratch after this many failures without progress. Failures during an outage do not count.
 const MAX_FAILURES: u32 = 3;
 
 #[derive(Clone, Copy)]
@@ -56,7 +56,7 @@ impl Calls {
         };
         if done.is_err() && !self.can_continue(object, &path).await {
             object.ledger.end(object.key);
-            // Abandoned parts cause costs until they are removed.
+            // Stores charge for abandoned parts until they are removed.
             self.abort_upload(object.key, &begun).await;
         }
         done
@@ -153,15 +153,14 @@ impl Calls {
         let completed = completed?;
         object.ledger.end(object.key);
         match completed {
-            // An attempt whose answer was lost has completed the upload, or it has expired. The
+            // Either an earlier attempt completed the upload and its response was lost, or the upload has expired. The
             // caller checks whether the object exists.
             Ok(_) | Err(Fault::Missing) => Ok(()),
             Err(other) => Err(unexpected_answer(ACTION, object.key, &other)),
         }
     }
 
-    /// Aborts an upload in the store. A failure only causes small costs until the bucket's rules
-    /// remove the parts.
+    /// Aborts an upload in the store. Failures are harmless, as the bucket's lifecycle rules remove the parts later.
     pub(crate) async fn abort_upload(&self, key: &str, begun: &PendingUpload) {
         let (Some(store), Ok(path)) = (self.multipart(), self.path(key)) else { return };
         let abort = store.abort_multipart(&path, &begun.upload);
@@ -215,7 +214,7 @@ impl Calls {
         };
         let done = sending.await;
         if done.is_err() {
-            // Abandoned parts cause costs until they are removed.
+            // Stores charge for abandoned parts until they are removed.
             let _ = tokio::time::timeout(timeout, upload.abort()).await;
         }
         done

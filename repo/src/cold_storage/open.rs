@@ -17,7 +17,7 @@ use super::calls::Store;
 use super::{ColdError, ColdLimits, ColdStorageConfig, key_files};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Retries of a request within a call. Another call cannot send the same part of a multipart upload.
+/// Retries of an HTTP request inside `object_store`. A part of a multipart upload can only be retried at this level.
 const REQUEST_RETRIES: usize = 2;
 
 pub(crate) fn store(

@@ -26,7 +26,7 @@ pub struct Recovery {
 }
 
 impl ColdStorage {
-    /// Claims a recovery by its number unless it is already claimed. Returns the valid claim.
+    /// Claims a recovery by its number unless it is already claimed. Returns the winning claim.
     pub async fn claim_recovery(&self, mine: &Recovery) -> Result<Recovery, ColdError> {
         self.write_once(&layout::recovery(mine.number), mine).await
     }
@@ -39,7 +39,7 @@ impl ColdStorage {
         }
     }
 
-    /// Returns the highest epoch under which each shard was taken over. Shards that never were are left out.
+    /// Returns the highest epoch under which each shard was taken over. Shards that never had an owner are left out.
     pub async fn highest_epochs(&self) -> Result<BTreeMap<u32, u64>, ColdError> {
         let shards = stream::iter(self.shards().await?);
         let epochs = shards.map(async |shard| {

@@ -108,7 +108,7 @@ impl ColdStorage {
             let (part, wanted) = match fetched {
                 Ok(fetched) => fetched,
                 Err(error) => {
-                    // Fetched parts count as concurrent calls, which could block the next call.
+                    // Fetched parts hold slots of the concurrency limit, and could block the next call.
                     drop(parts);
                     return Err(self.cause(file, error).await);
                 }

@@ -25,7 +25,7 @@ const HASH_BUFFER: usize = 1 << 20;
 pub(crate) struct ResumeState {
     /// Sizes of uploaded files, by key.
     files: BTreeMap<String, u64>,
-    /// Uploaded parts of other files.
+    /// Uploaded parts of incomplete files.
     ledger: Ledger,
 }
 
@@ -60,7 +60,7 @@ impl ColdStorage {
         generation: u64,
         progress: ColdProgress,
     ) -> Result<ColdManifest, ColdError> {
-        // Otherwise a former owner could send much data before it notices the takeover.
+        // Check the fence first, or a former owner could upload much data before it notices the takeover.
         match self.check_fence(fence).await {
             Err(ColdError::Fenced { .. }) if fence.may_have_sent => {
                 self.adopt_unacknowledged_manifest(fence).await?;
@@ -92,8 +92,8 @@ impl ColdStorage {
         Ok(manifest)
     }
 
-    /// Adopts this writer's last manifest if it was stored although the answer was lost. It would
-    /// otherwise look like that of another writer.
+    /// Adopts this writer's last manifest if the write succeeded but its response was lost. The manifest would
+    /// otherwise be mistaken for another writer's.
     async fn adopt_unacknowledged_manifest(&self, fence: &mut ShardFence) -> Result<(), ColdError> {
         match self.read_manifest(fence.shard.into(), fence.position.next()).await {
             Ok(manifest) if manifest.writer == fence.writer => {
@@ -107,7 +107,7 @@ impl ColdStorage {
         }
     }
 
-    /// Returns what was uploaded for a manifest that was never written.
+    /// Returns the files and parts that an interrupted upload has already sent.
     async fn sent_before(
         &self,
         fence: &ShardFence,
@@ -225,8 +225,8 @@ fn other_content(key: &str) -> ColdError {
     ColdError::Damaged { key: key.to_owned(), detail }
 }
 
-/// Separates the files that cold storage has from those that it lacks. Files of an index never
-/// change under the same name, except for the shard's manifest.
+/// Splits an index's files into those already in cold storage and those to upload. A file name always has the same
+/// content, except for the shard's manifest.
 fn compare(
     exported: &Path,
     before: Option<&ColdManifest>,
@@ -283,8 +283,8 @@ fn read(path: &Path, range: Range<u64>) -> Result<Bytes, ColdError> {
     Ok(buffer.into())
 }
 
-/// Runs short blocking work on another thread. A runtime with a single thread, such as the
-/// simulation's, runs it itself, so that results do not depend on the timing of threads.
+/// Runs short blocking work on another thread. On a single-threaded runtime, such as the simulation's, the work runs
+/// inline, so that results do not depend on thread timing.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, ColdError> + Send + 'static,
 ) -> Result<T, ColdError> {

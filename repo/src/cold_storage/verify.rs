@@ -25,8 +25,7 @@ pub enum Depth {
 pub struct AuditProblem {
     pub key: String,
     pub message: String,
-    /// Whether the newest content needs the object and cannot be restored without it. Problems with
-    /// older content do no harm.
+    /// Whether the newest content cannot be restored without the object. Problems with older content are harmless.
     pub is_needed: bool,
 }
 
@@ -57,9 +56,9 @@ struct ReferencedFile {
 }
 
 impl ColdStorage {
-    /// Audits every manifest of a shard or mirror, and each file that one of them names. Only
-    /// reads, and may run while nodes upload and collect garbage. `read` receives the number of
-    /// bytes whose checksum is computed. Lost objects are reported as problems, not as errors.
+    /// Audits every manifest of a shard or mirror, and the files that they list. Writes nothing, and may run
+    /// concurrently with uploads and garbage collection. `read` receives the number of checksummed bytes. Lost objects
+    /// are reported as problems, not as errors.
     pub async fn verify(
         &self,
         place: impl Into<ManifestScope>,
@@ -121,8 +120,7 @@ impl ColdStorage {
         while let Some((at, manifest)) = read.next().await {
             let manifest = match manifest {
                 Ok(manifest) => manifest,
-                // Other errors end the audit. A manifest of a newer version, for example, can only
-                // be judged by that version.
+                // Other errors abort the audit. For example, this program cannot verify a manifest in a newer format.
                 Err(error) if error.is_lost() => {
                     lost.push((at, error));
                     continue;

@@ -36,8 +36,8 @@ impl Guard {
         Self { refused: Arc::clone(refused), resolver: PublicResolver::new(proxies) }
     }
 
-    /// Checks names when they are resolved. Addresses in URLs are not resolved, so requests to
-    /// forbidden ones are sent to [`NOWHERE`].
+    /// Installs a resolver that checks host names. IP addresses in URLs bypass the resolver, so requests to forbidden
+    /// addresses are routed to [`NOWHERE`].
     pub(super) fn apply(&self, builder: ClientBuilder) -> ClientBuilder {
         let refused = Arc::clone(&self.refused);
         let literal = Proxy::custom(move |url| {

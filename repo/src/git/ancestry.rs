@@ -1,7 +1,7 @@
 //! Decides whether a commit is in the history of some tips.
 //!
-//! The walk goes from the newest commits to the oldest, only as far as a question needs, and
-//! continues there for the next question.
+//! The walk is lazy: it goes from the newest commits to the oldest, stops when a query is answered, and resumes there
+//! for the next query.
 
 use std::collections::{BinaryHeap, HashSet};
 use std::time::Instant;
@@ -19,15 +19,15 @@ const MAX_NEW_COMMITS: usize = 20_000;
 /// Number of commits that are read between two checks of the deadline.
 pub(super) const COMMITS_PER_CHECK: usize = 1_024;
 
-/// The first 160 bits of an id, which take less memory than an id of any length.
+/// The first 160 bits of an object id, which take less memory than an `ObjectId`.
 type Key = [u8; 20];
 
 #[derive(Default)]
 pub(crate) struct Ancestry {
     tips: Vec<ObjectId>,
-    /// Each of these commits is queued or missing, or its parents are here too.
+    /// Invariant: each commit in this set is in `queue`, is in `missing`, or has all of its parents in this set.
     seen: HashSet<Key>,
-    /// Unread commits, with the time of a child.
+    /// Unread commits, each prioritised by the commit time of one of its children.
     queue: BinaryHeap<(i64, ObjectId)>,
     /// Commits that the mirror lacked, and may get later.
     missing: Vec<ObjectId>,
@@ -68,7 +68,7 @@ impl Ancestry {
         Ok(())
     }
 
-    /// Returns `None` if the time ends before the answer is known.
+    /// Returns `None` if the deadline passes before the answer is known.
     pub(crate) fn contains(
         &mut self,
         trees: &mut Trees<'_, '_>,

@@ -1,6 +1,6 @@
-//! Finds the commit of each line of a file, like `git blame`.
+//! Finds the commit that last changed each line of a file, like `git blame`.
 //!
-//! The blame of gix either completes or fails. This one returns what it found before the deadline.
+//! Unlike gix's blame, which either completes or fails, this returns a partial result at the deadline.
 
 use std::collections::{BinaryHeap, HashMap};
 use std::ops::Range;
@@ -18,7 +18,7 @@ use super::line_diff::hunks;
 use super::tree::Trees;
 
 const MAX_CACHED_TEXTS: usize = 4;
-/// Size of the largest version that is compared.
+/// Maximum size of a file version that is compared.
 pub const MAX_BLAMED_BYTES: u64 = 16 << 20;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -66,11 +66,11 @@ impl From<LineOrigins> for Blame {
 
 #[derive(Clone, Copy)]
 struct Line {
-    /// Number in the blamed file.
+    /// Line number in the blamed file.
     number: u32,
-    /// Number in the version that is being compared.
+    /// Line number in the version that is being compared.
     here: u32,
-    /// Number of the line that it replaced in the first parent with the file.
+    /// Number of the line that this line replaced, in the first parent that has the file.
     replaced: Option<u32>,
 }
 
@@ -121,7 +121,7 @@ pub(crate) fn line_origins(
                     match texts.unchanged(versions.trees, both, &mut lines, until)? {
                         Some(taken) => taken,
                         None => {
-                            // It is unknown whether the parent has these lines.
+                            // The comparison failed, so these lines stay unattributed.
                             lines.clear();
                             break;
                         }
@@ -183,8 +183,8 @@ impl Texts {
         Ok(Some(text))
     }
 
-    /// Removes the lines that a parent has too, and returns them with their numbers there. Returns
-    /// `None` if a text cannot be read or the time is over.
+    /// Removes the lines that are unchanged from a parent, and returns them with their line numbers in the parent.
+    /// Returns `None` if a text cannot be read or the deadline has passed.
     fn unchanged(
         &mut self,
         trees: &mut Trees<'_, '_>,

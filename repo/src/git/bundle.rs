@@ -1,7 +1,7 @@
 //! Writes and reads git bundles with the `git` program.
 //!
-//! It runs without a shell and without this process's environment and configuration. All transports
-//! are refused, and after the timeout its process group is killed.
+//! `git` runs without a shell and without this process's environment and configuration. All transports are disabled,
+//! and its process group is killed after a timeout.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -66,7 +66,7 @@ impl Git<'_> {
             synced.map_err(GitError::io("cannot sync", into))
         });
         if made.is_err() {
-            // A partial file is useless, and the first error is more important than one here.
+            // Remove the partial file. A failure here must not mask the original error.
             let _ = std::fs::remove_file(into);
         }
         made.map(|()| true)
@@ -212,7 +212,7 @@ impl Git<'_> {
         command
     }
 
-    /// Runs the program and returns the start of its output.
+    /// Runs `git` and returns the beginning of its output.
     pub(super) fn run(
         &self,
         command: Command,
@@ -239,7 +239,7 @@ impl Git<'_> {
             return Err(failed("it has no streams".to_owned()));
         };
         std::thread::scope(|scope| {
-            // Each stream has a thread, so that no full pipe blocks the program.
+            // Each stream has a thread, so that a full pipe cannot block `git`.
             scope.spawn(move || drop(stdin.write_all(input)));
             let out = scope.spawn(|| stdout.map(start_of).unwrap_or_default());
             let errors = scope.spawn(|| start_of(stderr));

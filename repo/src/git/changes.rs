@@ -7,7 +7,7 @@ use super::GitError;
 use super::tree::{Entries, Entry, Trees, join, merged};
 
 const MAX_CHANGED_FILES: usize = 200_000;
-/// Limits for hostile trees, whose folders can repeat without end.
+/// Limits for hostile trees, which can expand exponentially by repeating subtrees.
 const MAX_COMPARED_ENTRIES: usize = 10_000_000;
 const MAX_PATH_BYTES: usize = 64 << 20;
 
@@ -33,8 +33,8 @@ impl Change {
     }
 }
 
-/// Returns the changes sorted by path, and whether they are all: a limit may be reached, or a
-/// folder be damaged. Without `old`, every file is new.
+/// Returns the changes sorted by path, and whether the list is complete. It is incomplete if a limit was reached or a
+/// folder is damaged. Without `old`, every file is new.
 pub(crate) fn changed_files(
     trees: &mut Trees<'_, '_>,
     old: Option<ObjectId>,

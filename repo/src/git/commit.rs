@@ -38,7 +38,7 @@ pub(crate) struct Node {
     pub(crate) parents: Vec<ObjectId>,
 }
 
-/// Passes a commit and its bytes to `read`. Returns `None` if it is missing, damaged or no commit.
+/// Passes a commit and its bytes to `read`. Returns `None` if the object is missing, damaged or not a commit.
 pub(super) fn with_commit<T>(
     trees: &mut Trees<'_, '_>,
     id: ObjectId,

@@ -14,7 +14,7 @@ use super::patch::{COMPARISON_DEADLINE, Patch, text};
 use super::renames::find_renames;
 use super::tree::Trees;
 
-/// Limits on the changed lines of one commit: in a file, in a vendored or generated one, and in all.
+/// Limits on the size of a commit's changed lines: per file, per vendored or generated file, and in total.
 const FILE_BYTES: usize = 512 << 10;
 const DERIVED_FILE_BYTES: usize = 32 << 10;
 const COMMIT_BYTES: usize = 16 << 20;
@@ -40,7 +40,7 @@ pub(crate) fn read_commit(
             bytes += file.bytes() + change.path().len();
             files.push(file);
         }
-        // A change without a path stands for those that are not listed.
+        // A change with an empty path is a placeholder for the files that are not listed.
         files.extend(
             (!has_all).then(|| FileDiff::omitted(b"", FileStatus::Modified, OmitReason::Missing)),
         );

@@ -66,8 +66,8 @@ impl CommitGraph {
         }
     }
 
-    /// Adds the commits that a revision has gained since `former`. Returns `false` if it does not
-    /// reach that any more, a commit is missing, or the graph would exceed `limit` commits.
+    /// Adds the commits between `former` and `tip`. Returns `false` if `former` is not an ancestor of `tip`, a commit
+    /// is missing, or the graph would exceed `limit` commits.
     pub(crate) fn extend(
         &mut self,
         trees: &mut Trees<'_, '_>,

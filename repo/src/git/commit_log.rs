@@ -1,4 +1,4 @@
-//! Lists the commits of a revision, or those that another one lacks, like `git log BASE..HEAD`.
+//! Lists the commits of a revision, optionally without those of a base, like `git log BASE..HEAD`.
 
 use std::cmp::Reverse;
 use std::collections::hash_map::Entry;
@@ -14,7 +14,7 @@ use super::tree::Trees;
 
 /// Maximum number of commits that are read for one list.
 const MAX_WALKED: usize = 500_000;
-/// Number of further commits that are read in case some have wrong times.
+/// Number of extra commits that are read to tolerate clock skew in commit times.
 const SPARE_COMMITS: usize = 100;
 
 const IN_HEAD: u8 = 1;
@@ -26,7 +26,7 @@ const BELOW_COMMON: u8 = 4;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CommitLog {
-    /// Commit of the revision.
+    /// The commit that the revision resolved to.
     pub commit: String,
     /// Newest first.
     pub commits: Vec<CommitSummary>,
@@ -40,7 +40,7 @@ pub struct CommitLog {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Divergence {
-    /// Commit of the base.
+    /// The commit that the base resolved to.
     pub base: String,
     /// Newest common ancestor.
     pub merge_base: Option<String>,
@@ -98,11 +98,11 @@ fn is_over(steps: usize, until: Instant) -> bool {
     steps >= MAX_WALKED || (steps + 1).is_multiple_of(COMMITS_PER_CHECK) && Instant::now() >= until
 }
 
-/// The commits of two histories, down to those that both have.
+/// Marks each commit as reachable from the head, the base or both, down to the common ancestors.
 #[derive(Default)]
 struct Marks {
     commits: HashMap<ObjectId, (Node, u8)>,
-    /// Commits whose parents lack their marks, with the marks at the time of queueing.
+    /// Commits whose marks have not been propagated to their parents yet, each with its marks when it was queued.
     queue: BinaryHeap<(i64, ObjectId, u8)>,
     /// Number of entries of the queue without [`BELOW_COMMON`].
     open: usize,
@@ -114,7 +114,7 @@ impl Marks {
         self.commits.get(id).map_or(0, |(_, marks)| *marks)
     }
 
-    /// Returns `false` if the time ends first, or the commits are too many.
+    /// Propagates the marks. Returns `false` if the deadline passes or there are too many commits.
     fn spread(
         &mut self,
         trees: &mut Trees<'_, '_>,
@@ -129,7 +129,7 @@ impl Marks {
                 self.open -= 1;
                 oldest = oldest.min(seconds);
             } else if self.open == 0 && seconds < oldest {
-                // With correct times, no older commit leads to one that is in the answer.
+                // Without clock skew, the remaining commits are too old to change the result.
                 if spare == 0 {
                     break;
                 }

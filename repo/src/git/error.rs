@@ -18,7 +18,7 @@ pub enum GitError {
     )]
     ProtocolNotAllowed {
         protocol: String,
-        /// Setting that would allow it; may be empty.
+        /// Setting that would allow the URL; may be empty.
         hint: &'static str,
     },
     #[error("{location} is not fetched: {reason} (`git.allow_private_addresses`)")]

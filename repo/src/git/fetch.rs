@@ -21,7 +21,7 @@ use crate::repository::Progress;
 /// Maximum number of packs in a mirror. Each fetch adds one, which makes lookups of objects slower.
 /// A mirror with more packs is fetched from scratch.
 const MAX_PACKS: usize = 200;
-/// Number of attempts to remove a folder while another process writes to it, and the delay between them.
+/// Number of attempts to remove a folder that another process writes to, and the delay between attempts.
 const REMOVALS: u32 = 20;
 const BETWEEN_REMOVALS: Duration = Duration::from_millis(50);
 
@@ -72,8 +72,8 @@ impl Fetched {
         Ok(Self { mirror, refs, notices: Vec::new(), source: None })
     }
 
-    /// Removes files that a local source has replaced by repacking. Must be called when nothing
-    /// needs the old objects any more, not even for comparisons. Does nothing for other remotes.
+    /// Removes packs and objects that a local source has dropped by repacking. Call this only after indexing has
+    /// compared the old and new commits. Does nothing for other remotes.
     pub fn prune(&self) -> Result<(), GitError> {
         self.source.as_ref().map_or(Ok(()), |source| source.prune(&self.mirror))
     }
@@ -154,7 +154,7 @@ pub(crate) fn has_changed(
     };
     let mut before = mirror.refs()?;
     if !matches!(remote.url, RemoteUrl::Local(_)) {
-        // Only a fetch lists the other tags.
+        // A poll does not list unselected tags, so leave them out of the comparison.
         let selector = Selector::new(globs);
         before.refs.retain(|name, _| {
             now.refs.contains_key(name)

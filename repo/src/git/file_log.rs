@@ -55,7 +55,7 @@ impl From<PathLog> for FileLog {
 /// A commit and a path in it.
 pub(super) type Position = (ObjectId, Rc<[u8]>);
 
-/// Commit with the object at a path.
+/// A commit, and the object that it has at the followed path.
 pub(super) struct Version {
     pub(super) id: ObjectId,
     pub(super) about: CommitSummary,
@@ -132,7 +132,7 @@ impl<'t, 'r, 'a> Versions<'t, 'r, 'a> {
         Ok(found)
     }
 
-    /// Reads the parents of a commit. Returns those that can be read, and whether these are all.
+    /// Reads the parents of a commit. Returns the readable parents, and whether all were readable.
     pub(super) fn parents(&mut self, of: &Version) -> Result<(Vec<Version>, bool), GitError> {
         let mut parents = Vec::with_capacity(of.parents.len());
         for id in &of.parents {
@@ -151,8 +151,8 @@ impl<'t, 'r, 'a> Versions<'t, 'r, 'a> {
     }
 }
 
-/// Finds commits that changed a path, until there are `most` or the time is over. A merge whose
-/// file equals that of a parent is skipped, together with its other parents.
+/// Finds commits that changed a path, until `most` are found or the deadline passes. If a merge has the same file as
+/// one of its parents, the merge and its other parents are skipped, as in git's history simplification.
 pub fn file_log(
     trees: &mut Trees<'_, '_>,
     path: &[u8],
@@ -189,7 +189,7 @@ pub(crate) fn path_log(
         if let Some(same) = parents.iter().position(is_same) {
             parents = vec![parents.swap_remove(same)];
         } else if !are_all_there {
-            // Its changes are unknown.
+            // A parent is missing, so the commit's changes are unknown.
             log.is_cut_off = true;
         } else if version.object.is_some() || !parents.is_empty() {
             let former = parents.first().filter(|parent| parent.path != version.path);
@@ -208,7 +208,7 @@ pub(crate) fn path_log(
     Ok(log)
 }
 
-/// Returns a commit's id, followed by a dash and the file's path in hex if that was another one.
+/// Returns a commit's id. If the file had a different path in that commit, appends a dash and that path in hex.
 fn cursor_part(version: Version, path: &[u8]) -> String {
     let mut part = version.about.id;
     if *version.path != *path {

@@ -17,8 +17,7 @@ use super::GitError;
 use super::commit::author_of;
 use super::tree::{Entries, Trees, file_kind, find_entry, join};
 
-/// Maximum number of cached trees. Each tree is compared with that of a child, and later with those
-/// of the parents.
+/// Maximum number of cached trees. Each tree is needed twice: to compare it with its child, and later with its parents.
 const MAX_CACHED_TREES: usize = 4_096;
 const MAX_UNREADABLE: usize = 16;
 const COMMITS_PER_REPORT: u64 = 1_000;
@@ -78,7 +77,7 @@ impl Eq for Commit {}
 
 struct VisitedCommit {
     tree: ObjectId,
-    /// Whether it is one of the known commits or an ancestor of them.
+    /// Whether the commit is one of the known commits or an ancestor of one.
     is_known: bool,
     is_queued: bool,
 }
@@ -92,8 +91,8 @@ pub fn last_changes(
     changes_in(trees, wanted, Vec::new(), report)
 }
 
-/// Finds the last changes of the wanted files, and of all files of the tips that new commits
-/// changed. The duration depends on the number of new commits, not on that of files.
+/// Finds the last changes of the wanted files, and of all files in the tips that new commits changed. The cost depends
+/// on the number of new commits, not on the number of files.
 pub(crate) fn new_changes(
     trees: &mut Trees,
     wanted: LastChangesQuery,
@@ -187,9 +186,9 @@ impl Walk<'_, '_, '_> {
         Ok(true)
     }
 
-    /// If the history is linear, ancestors of known commits are skipped even if they are newer than
-    /// the tips. That happens with issues, which are read from the newest on and committed with
-    /// their own times.
+    /// Returns whether each tip reaches a known commit without passing a merge. In that case, ancestors of known
+    /// commits are skipped even if their times are newer than the tips. Issues cause such times: they are imported
+    /// newest first, and each commit has its issue's time.
     fn is_linear_history(
         &mut self,
         tips: &[ObjectId],
@@ -259,7 +258,7 @@ impl Walk<'_, '_, '_> {
         Ok(())
     }
 
-    /// Finds the wanted files that a commit has and none of its parents.
+    /// Finds the wanted files that a commit has but none of its parents has.
     fn compare(&mut self, commit: &Commit) -> Result<(), GitError> {
         let parents =
             commit.parents.iter().filter_map(|id| self.visited.get(id)).map(|visited| visited.tree);
@@ -277,7 +276,7 @@ impl Walk<'_, '_, '_> {
                     None => is_whole = false,
                 }
             }
-            // Old files of a damaged folder look like new ones.
+            // If a parent's folder is damaged, its unchanged files would be mistaken for new files.
             if !is_whole {
                 continue;
             }

@@ -27,7 +27,8 @@ struct Settings {
     proxy: Option<String>,
 }
 
-/// Returns the options of gix's transport for a URL, and a cell that receives the address if one is refused.
+/// Returns the options of gix's transport for a URL, and a cell that receives the error if the guard refuses an
+/// address.
 pub(super) fn options(
     url: &Url,
     public_only: bool,
@@ -160,7 +161,7 @@ fn configured(configuration: &File, url: &Url, name: &str) -> Option<BString> {
     best.map(|(_, value)| value)
 }
 
-/// Rates how well the URL of a section matches: by its host, then by its path. `None` if it does not match.
+/// Scores how well the URL of a config section matches `url`: by host, then by path. `None` if it does not match.
 fn fit(pattern: &str, url: &Url) -> Option<(usize, usize)> {
     let pattern = Url::parse(pattern).ok()?;
     let (wanted, host) = (pattern.host_str()?, url.host_str()?);

@@ -26,7 +26,7 @@ pub struct Document {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DocumentText {
     New(String),
-    /// The text that the file of this name had until now.
+    /// Reuses the current text of the file with this name.
     Of(String),
     Gone,
 }

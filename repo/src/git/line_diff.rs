@@ -1,8 +1,7 @@
 //! Finds the differing lines of two texts within a time limit.
 //!
-//! The comparisons of `imara-diff` cannot be interrupted, and may take minutes for large texts.
-//! Texts are therefore split at lines that occur once in both, in the same order, and their parts
-//! are compared one after another.
+//! `imara-diff` cannot be interrupted, and may take minutes for large texts. The texts are therefore split at their
+//! unique common lines, as in patience diff, and the parts are compared one after another.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -16,15 +15,15 @@ use gix::diff::blob::{
 const PART_LINES: usize = 16 << 10;
 /// Width of a tab when lines are compared by their indentation, as in git.
 const TAB_WIDTH: u8 = 8;
-/// Common beginnings and ends are found in blocks of this size.
+/// Block size for finding the common prefix and suffix.
 const BLOCK_BYTES: usize = 256;
-/// Common bytes that are compared all the same, as hunks may slide into them.
+/// Bytes of the common prefix and suffix that are still compared, because hunks may slide into them.
 const MARGIN_BYTES: usize = 1 << 10;
 
 type RangePair = (Range<usize>, Range<usize>);
 
-/// Returns the differences in order, or `None` if the time ends first.
-/// Most changes are small, so the lines that both texts begin and end with are not compared.
+/// Returns the differences in order, or `None` if the deadline passes. Most changes are small, so the common prefix and
+/// suffix are skipped.
 pub(super) fn hunks(
     algorithm: Algorithm,
     before: &[u8],
@@ -84,7 +83,7 @@ fn hunks_in_parts(
     Some(hunks)
 }
 
-/// Ends a part before the differing lines at its end, unless these are all of it.
+/// Shortens a part so that it ends before its trailing hunk, unless that hunk covers the whole part.
 fn trim_trailing_hunk((before, after): &mut RangePair, found: &mut Vec<Hunk>) {
     let reaches_end = |hunk: &Hunk| {
         hunk.before.end as usize == before.end && hunk.after.end as usize == after.end
@@ -108,7 +107,7 @@ fn compare(
     if old == new {
         return Vec::new();
     }
-    // The duration of a comparison grows with the largest token.
+    // Renumber the tokens, because the time of a comparison grows with the highest token number.
     let mut numbers: HashMap<Token, Token> = HashMap::new();
     let is_whole = (old.len(), new.len()) == (input.before.len(), input.after.len());
     let mut renumbered = |lines: &[Token]| -> Vec<Token> {
@@ -150,7 +149,8 @@ fn parts(input: &InternedInput<&[u8]>) -> Vec<RangePair> {
             }
             last = line;
         }
-        // The rest may be large, and need not be compared with the lines before the last common one.
+        // End the part at the last common line, because the rest may be large and need not be compared with earlier
+        // lines.
         if last != start {
             parts.push((start.0..last.0, start.1..last.1));
             start = last;
@@ -160,7 +160,7 @@ fn parts(input: &InternedInput<&[u8]>) -> Vec<RangePair> {
     parts
 }
 
-/// Returns the positions of lines that occur once in each text, as many as have the same order in both.
+/// Returns the positions of the longest sequence of lines that occur exactly once in each text, in the same order.
 fn common_unique_lines(input: &InternedInput<&[u8]>) -> Vec<(usize, usize)> {
     const NONE: u32 = u32::MAX;
     const MANY: u32 = u32::MAX - 1;

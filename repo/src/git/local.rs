@@ -29,7 +29,7 @@ const MAX_ROUNDS: usize = 5;
 
 pub(crate) struct LocalSource {
     location: String,
-    /// Objects folders of the repository and of its alternates.
+    /// The `objects` folders of the repository and of its alternates.
     objects: Vec<PathBuf>,
     pub(crate) hash: HashKind,
     pub(crate) refs: RefSnapshot,
@@ -37,7 +37,7 @@ pub(crate) struct LocalSource {
     shallow: Option<PathBuf>,
 }
 
-/// Paths of a source's files, relative to the objects folder.
+/// Paths of a source's files, relative to its `objects` folder.
 #[derive(Debug)]
 pub(crate) struct SourceFiles(BTreeSet<PathBuf>);
 

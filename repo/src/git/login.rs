@@ -16,7 +16,7 @@ const BITBUCKET_API_TOKEN: &str = "x-bitbucket-api-token-auth";
 #[derive(Clone, Copy, Debug)]
 pub struct Remote<'a> {
     pub url: &'a RemoteUrl,
-    /// Credential for the case that the host asks for one.
+    /// Credential to send if the host asks for authentication.
     pub login: Option<&'a Login>,
     pub public_only: bool,
 }
@@ -63,8 +63,8 @@ impl RemoteUrl {
     }
 }
 
-/// Answers a host that asks for a login. Only the host of the credential gets it, not another one
-/// to which that host redirects.
+/// Answers a request for credentials. Only the credential's own host gets an answer; redirect targets on other hosts do
+/// not.
 pub(super) fn answer(remote: &Remote<'_>, action: Action) -> Option<Outcome> {
     let (Action::Get(asked), RemoteUrl::Http(url)) = (action, remote.url) else { return None };
     let LoginSecret::Basic { user, password } = &remote.login?.secret else { return None };

@@ -38,8 +38,8 @@ impl Mirror {
         Ok(mirror)
     }
 
-    /// Creates a mirror without objects in a new folder, with the object format of the files in
-    /// `small`. Returns it with the refs that those files contain.
+    /// Creates a mirror without objects in a new folder. `small` is a folder with the metadata files of another mirror,
+    /// which determine the object format. Returns the mirror and the refs from those files.
     pub(crate) fn create_like(path: &Path, small: &Path) -> Result<(Self, RefSnapshot), GitError> {
         let read = |name: &str| {
             let path = small.join(name);
@@ -174,7 +174,7 @@ pub(super) fn files_in(folder: &Path) -> Result<BTreeSet<PathBuf>, GitError> {
     files.map(path).collect::<Result<_, _>>().map_err(GitError::io("cannot list", folder))
 }
 
-/// Sums up the files below a folder, in bytes. Unreadable ones count as 0.
+/// Returns the total size of the files below a folder, in bytes. Unreadable files count as 0.
 fn folder_size(folder: &Path) -> u64 {
     let Ok(entries) = fs::read_dir(folder) else { return 0 };
     entries

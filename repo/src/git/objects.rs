@@ -28,7 +28,7 @@ const ALLOCATION_LIMIT: usize = 3 << 30;
 const OFFSET_BITS: u32 = 40;
 /// Maximum number of packs in a chain of deltas. In an intact mirror, each pack contains its own bases.
 const MAX_PACK_HOPS: u32 = 8;
-/// Maximum number of listings, as packs may be added and removed meanwhile.
+/// Maximum number of times that the pack folder is listed, as packs may be added and removed while they are opened.
 const MAX_LISTINGS: u32 = 5;
 
 struct Pack {
@@ -61,7 +61,7 @@ impl ObjectDb {
             if now.is_subset(&indexes) {
                 return Ok(db);
             }
-            // A new pack may have replaced others before these were opened.
+            // A new pack may have replaced some of the listed packs before they were opened.
             indexes = now;
         }
         Ok(Self::open_packs(objects, &indexes, (hash, cache_bytes)))

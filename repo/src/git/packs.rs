@@ -1,8 +1,7 @@
-//! Joins the packs of document mirrors. Each change adds a small pack, and small packs are joined
-//! into larger ones.
+//! Joins the packs of document mirrors. Each import adds a small pack, and small packs are joined into larger ones.
 //!
-//! Changes do not wait for this. Joining only reads the mirror, and writes the new pack to a
-//! separate folder. The next change moves it into place, which is fast for every size.
+//! Imports do not wait for a join. A join only reads the mirror, and writes the new pack to a separate folder. The next
+//! import moves that pack into place with a rename.
 
 use std::fmt::Write as _;
 use std::fs::{self, File};
@@ -20,11 +19,11 @@ use super::objects::indexes;
 
 /// Number of packs, not counting large ones, above which some are joined.
 const MAX_PACKS: usize = 50;
-/// Number of objects from which a pack is large and stays as it is. Even repositories with millions
-/// of documents have few such packs.
+/// Packs with at least this many objects are never joined. Even repositories with millions of documents have few such
+/// packs.
 const LARGE: u64 = 500_000;
 const JOINED: &str = "joined";
-/// File in [`JOINED`] with the names of the joined pack and of those that it replaces. It is written last.
+/// File in [`JOINED`] that names the joined pack and the packs that it replaces. It is written last.
 const NAMES: &str = "names";
 
 impl Git<'_> {
@@ -54,8 +53,8 @@ impl Git<'_> {
             let part = folder.join(part);
             fs::create_dir(&part).map_err(GitError::io("cannot create", part))?;
         }
-        // The program writes temporary files to the objects folder, and a concurrent change would
-        // remove them from the mirror's.
+        // `git` writes temporary files to its objects folder. It gets a separate folder, because a concurrent import
+        // would delete such files from the mirror.
         write_durably(&folder.join("info/alternates"), b"../objects\n")?;
         let mut objects = String::new();
         for pack in packs {
@@ -82,9 +81,9 @@ impl Git<'_> {
 }
 
 impl Mirror {
-    /// Replaces packs with the one that [`Git::join_packs`] created from them. After a crash, the
-    /// next call completes the replacement; nothing else may remove packs before. After an error,
-    /// all objects are still available.
+    /// Replaces small packs with the pack that [`Git::join_packs`] created from them. After a crash, the next call
+    /// completes the replacement; until then, nothing else may remove packs. After an error, all objects are still
+    /// available.
     pub(crate) fn replace_joined_packs(&self) -> Result<(), GitError> {
         let joined = self.path().join(JOINED);
         let names = match fs::read_to_string(joined.join(NAMES)) {
@@ -129,8 +128,8 @@ fn sizes(mirror: &Mirror) -> Result<Vec<(u64, PathBuf)>, GitError> {
     Ok(indexes(&mirror.objects_path())?.into_iter().filter_map(size).collect())
 }
 
-/// Selects the packs to join. Each of the others has at least twice the objects of all smaller
-/// ones, so there are few of them, and each object is copied only a few times.
+/// Selects the packs to join, keeping a geometric progression: each remaining pack has at least twice as many objects
+/// as all smaller packs together. So few packs remain, and each object is copied only a few times.
 fn to_join(mut packs: Vec<(u64, PathBuf)>) -> Vec<PathBuf> {
     packs.retain(|(objects, _)| *objects < LARGE);
     if packs.len() <= MAX_PACKS {

@@ -12,7 +12,7 @@ use super::changes::{Change, Side};
 use super::line_diff::hunks;
 use super::tree::Trees;
 
-/// Size of the largest version that is compared.
+/// Maximum size of a file version that is compared.
 const MAX_COMPARED_BYTES: u64 = 2 << 20;
 pub(super) const COMPARISON_DEADLINE: Duration = Duration::from_secs(10);
 const CONTEXT_LINES: u32 = 3;
@@ -42,7 +42,7 @@ pub struct PatchHunk {
     pub new: Range<u32>,
     /// The nearest line above that begins with a letter, which often names the function.
     pub heading: String,
-    /// Lines without their line feed, each after a space, `-`, `+` or a backslash.
+    /// Lines without their line feed, each prefixed with a space, `-`, `+` or a backslash.
     pub lines: Vec<String>,
 }
 

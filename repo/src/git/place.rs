@@ -1,4 +1,4 @@
-//! Reduces all URLs of a repository on a forge to one text, whatever their protocol and spelling.
+//! Normalises the URLs of a repository on a forge to a single string, regardless of protocol and spelling.
 
 use std::net::IpAddr;
 
@@ -54,13 +54,13 @@ pub(crate) fn without_port(place: &str) -> String {
     format!("{host}/{path}")
 }
 
-/// Returns host and port of a URL in the form with which a [`place`] begins.
+/// Returns the host and port of a URL, formatted like the beginning of a [`place`].
 pub(crate) fn authority(url: &str) -> Option<String> {
     let place = place(&format!("{}/x", url.trim_end_matches('/')))?;
     place.split_once('/').map(|(authority, _)| authority.to_owned())
 }
 
-/// Combines the forge of a repository with its id there, which stays the same when the repository is renamed.
+/// Combines a repository's forge with its id on that forge. The result stays the same when the repository is renamed.
 pub(crate) fn identity(place: &str, name: &str, forge_id: &str) -> String {
     let forge = place.strip_suffix(&name.to_lowercase());
     let forge = forge.or_else(|| place.split_once('/').map(|(host, _)| host)).unwrap_or(place);

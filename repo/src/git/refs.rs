@@ -175,7 +175,7 @@ impl<'g> Selector<'g> {
         wanted.map(|(_, glob)| *glob).filter(move |glob| !matches(glob))
     }
 
-    /// Returns refspecs for HEAD and at least all selected refs.
+    /// Returns refspecs that cover HEAD and all selected refs, and possibly more.
     pub(crate) fn refspecs(&self) -> Vec<String> {
         let mut specs = vec!["HEAD".to_owned()];
         for (_, glob) in self.globs.iter().filter(|(wanted, glob)| *wanted && *glob != "HEAD") {
@@ -185,7 +185,7 @@ impl<'g> Selector<'g> {
             };
             let name = format!("{folder}{pattern}");
             let example = name.replacen('*', "x", 1);
-            // A refspec allows one star. Selections that it cannot express are made after the fetch.
+            // A refspec allows only one `*`. Globs that it cannot express are applied after the fetch.
             let spec = match gix::validate::reference::name(example.as_str().into()) {
                 Ok(_) => format!("+{name}:{name}"),
                 Err(_) => format!("+{folder}*:{folder}*"),

@@ -34,8 +34,8 @@ const LIST_TAGS: &str = "+refs/tags/*.aeterna-list-only:refs/tags/*.aeterna-list
 /// Maximum number of tags that a mirror records beside the fetched ones.
 const MAX_LISTED_TAGS: usize = 10_000;
 
-/// gix requires a URL in addition to an existing connection, but does not use it. Some valid ssh
-/// addresses are invalid for gix.
+/// Placeholder URL. gix requires a URL even for an existing connection, but does not use it. The real URL cannot be
+/// passed, because gix rejects some valid ssh addresses.
 const CONNECTED: &str = "ssh://host/repository";
 
 pub(crate) enum Received {
@@ -45,7 +45,7 @@ pub(crate) enum Received {
 }
 
 impl Received {
-    /// Returns the refs. Fails if the remote has another object format than in an earlier request.
+    /// Returns the refs. Fails if the remote's object format changed since an earlier request.
     pub(crate) fn refs(self, context: &FetchContext<'_>) -> Result<RefSnapshot, GitError> {
         match self {
             Self::Refs(refs) => Ok(refs),
@@ -251,7 +251,7 @@ impl Fetch<'_> {
     }
 }
 
-/// Returns the remote's tags, each with the object that it finally leads to.
+/// Returns the remote's tags, each with its peeled target.
 fn peeled_tags(map: &RefMap) -> Vec<(BString, ObjectId)> {
     let tags = map.remote_refs.iter().filter_map(|reference| {
         let (name, target, peeled) = reference.unpack();
@@ -387,7 +387,7 @@ impl Failure {
             || status("410")
             || stderr_has(&["does not appear to be a git repository", "repository not found"])
         {
-            // Many hosts answer like this for private repositories.
+            // Many hosts report private repositories as not found.
             let detail = match remote.login {
                 Some(login) => {
                     format!("{detail}; the credential {} may not read it either", login.prefix)

@@ -1,6 +1,6 @@
 //! Pairs deleted files with added ones, like `git diff --find-renames`.
 //!
-//! The limits count work and not time, so that every page of a diff has the same list of files.
+//! The limits count work instead of time, so that the result is deterministic and all pages of a diff agree.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::{HashMap, VecDeque};
@@ -49,7 +49,7 @@ pub(super) fn renamed_from(
     Ok(changes.into_iter().find(|change| change.similarity.is_some()).and_then(|one| one.old))
 }
 
-/// A content as sorted hashes of its lines, each with its length. Long lines count as several.
+/// Fingerprint of a content: the sorted hashes of its lines, each with the line's length. Long lines are split.
 type Pieces = Vec<(u32, u8)>;
 
 /// A deleted or added file, with the index of its change.
@@ -78,7 +78,7 @@ impl Search<'_, '_, '_> {
         (deleted, added)
     }
 
-    /// Does nothing if one of the two has a partner.
+    /// Does nothing if either file is already paired.
     fn pair(&mut self, deleted: usize, added: usize, similarity: u8) {
         if self.changes[added].old.is_none()
             && let Some(old) = self.changes[deleted].old.take()

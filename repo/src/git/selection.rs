@@ -25,8 +25,8 @@ pub(super) fn needs_all_refs(refs: &RefSnapshot, globs: &[String]) -> bool {
     refs.head.is_none() || refs.select(globs).is_empty()
 }
 
-/// Checks the refs of a remote against the globs of its repository, and returns notices for users.
-/// If HEAD refers to a missing branch, its successor becomes the default branch.
+/// Checks the refs of a remote against the globs of its repository, and returns notices for users. If HEAD refers to a
+/// missing branch, the most likely replacement becomes the default branch.
 ///
 /// # Errors
 /// Fails with [`GitError::NothingSelected`] if the remote has branches or tags, but none is selected.
@@ -107,8 +107,8 @@ fn short(name: &BString) -> String {
     name.to_str_lossy().into_owned()
 }
 
-/// Returns at most `most` of the selected revisions, sorted by name: the default branch, then those
-/// with the newest commits.
+/// Keeps at most `most` of the selected revisions, preferring the default branch and then the newest commits. The
+/// result is sorted by name.
 pub(crate) fn newest(
     refs: &RefSnapshot,
     objects: &ObjectDb,

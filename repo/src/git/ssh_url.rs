@@ -90,8 +90,8 @@ impl SshUrl {
         if path.starts_with('/') {
             return format!("ssh://{authority}{path}");
         }
-        // Earlier versions stored codes in paths below a home folder as typed, decoded or not.
-        // Hosts with such paths, such as Azure DevOps, treat both alike.
+        // Earlier versions did not normalise percent escapes in paths below a home folder, so the key treats the
+        // escaped and unescaped forms as equal. Hosts with such paths, such as Azure DevOps, do the same.
         let home = if path.starts_with('~') { "/" } else { "/~/" };
         format!("ssh://{authority}{home}{}", path.replace("%25", "%"))
     }
@@ -111,8 +111,8 @@ impl fmt::Display for SshUrl {
         if self.path.starts_with('/') {
             return write!(f, "ssh://{}{encoded}", self.authority());
         }
-        // Only earlier versions wrote `/~/` before a path that needed to be encoded and was not:
-        // see `RemoteUrl::parse_stored`.
+        // Use the scp form, because `RemoteUrl::parse_stored` reads `ssh://host/~/path` as the unencoded path that
+        // earlier versions wrote.
         if encoded != self.path && self.port.is_none() {
             let user = self.user.as_ref().map(|user| format!("{user}@")).unwrap_or_default();
             let is_plain = !self.host.contains(':')

@@ -255,8 +255,8 @@ impl<'r, 'a> Trees<'r, 'a> {
         Ok(parsed(&self.buffer, id).map(|entries| by_name(&entries, &mut self.unusable)))
     }
 
-    /// Like [`Trees::entries`] for two trees, without the entries that both have. Also returns the
-    /// number of all their entries.
+    /// Like [`Trees::entries`] for two trees, without the entries that both have. Also returns the total number of
+    /// entries in both trees.
     pub(super) fn differing_entries(
         &mut self,
         old_id: &oid,
@@ -310,7 +310,7 @@ impl<'r, 'a> Trees<'r, 'a> {
         self.rules_of(found)
     }
 
-    /// Reads the rules in the `.gitattributes` of these folders, the root's first.
+    /// Reads the rules in the `.gitattributes` files of these folders, starting with the root.
     fn rules_of(&mut self, mut found: Vec<(Vec<u8>, Entry)>) -> Attributes {
         let mut rules = Attributes::default();
         found.sort_by(|a, b| a.0.cmp(&b.0));

@@ -257,7 +257,8 @@ fn exists(path: &Path) -> io::Result<bool> {
     }
 }
 
-/// Returns `file:///x/two` for `/x/two.git`. All other keys have the whole path and end in a slash.
+/// Returns `file:///x/two` for the bare repository `/x/two.git`. For any other path, the key is the whole path with a
+/// trailing slash.
 fn local_key(path: &Path) -> String {
     let work = work_folder(path);
     let shown = work.display().to_string();

@@ -60,7 +60,7 @@ pub(super) async fn clear(inner: &Arc<Inner>, job: &Job) -> Result<(), ManagerEr
     let id = job.repository;
     let (record, archive) = (inner.catalog.record(id).await?, inner.catalog.archive(id).await?);
     let (Some(record), Some(archive)) = (record, archive) else { return Ok(()) };
-    // Searches report the repository as archived from now on, so this comes before its removal.
+    // Mark the repository as archived before removing it from the index, so that searches never omit it silently.
     inner.visibility.note_unindexed(&record);
     let shared = inner.clone();
     blocking::run("clear", move || {

@@ -21,7 +21,7 @@ pub(crate) struct Backlog {
     pub(crate) history: WorkQueue<()>,
     /// Repositories whose index of commits may be behind their code.
     pub(crate) commits: WorkQueue<()>,
-    /// Only a signal: segments of commits may be due for a merge.
+    /// Holds no items; only wakes the thread that merges segments of commits.
     pub(crate) commit_merges: WorkQueue<()>,
     /// Always empty outside of a cluster.
     pub(crate) mirrors: WorkQueue<MirrorWork>,

@@ -156,7 +156,7 @@ impl ReadRequest {
                 Some(cursor) => {
                     let from =
                         parse_cursor(cursor, &self.path).ok_or(ManagerError::InvalidCursor)?;
-                    // Callers can put any id into a cursor.
+                    // Cursors come from callers, so check that their commits may be read.
                     let ids = from.iter().map(|(id, _)| *id).filter(|id| revisions.objects.has(id));
                     if revisions.readable(ids.collect())?.len() < from.len() {
                         return Err(ManagerError::InvalidCursor);

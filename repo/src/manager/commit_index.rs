@@ -1,8 +1,8 @@
 //! Background threads that index the commits of repositories, and merge their segments.
 //!
-//! Each step compares the index with the mirror, reads the newest commits that the index lacks, and
-//! stores them atomically, so nothing else needs to survive a restart. A repository that has changed
-//! gets a short step first. Long steps read the older commits, and end when another has changed.
+//! Each step compares the index with the mirror, reads the newest commits that the index lacks, and stores them
+//! atomically, so no other state has to survive a restart. A changed repository first gets a short step for its newest
+//! commits. Older commits are read in long steps, which yield when another repository changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -152,7 +152,7 @@ impl Step<'_> {
         };
         let known = shard.coverage(id).filter(|(_, coverage)| coverage.limit == limit);
         let is_done = |(read, coverage): &(Tips, Coverage)| {
-            // Missing commits may have arrived.
+            // A shallow history is never done, because the missing commits may have arrived.
             *read == tips && coverage.unread.is_none() && !is_shallow(coverage)
         };
         if known.as_ref().map_or(tips.is_empty() && shard.coverage(id).is_none(), is_done) {
@@ -197,7 +197,8 @@ impl Step<'_> {
         if unread.is_empty() && known.as_ref().is_some_and(is_same) {
             return Ok(None);
         }
-        // However often steps are cut short, listing takes at most half of the time.
+        // Read for at least as long as the listing took, so that frequent interruptions cannot spend most of the time
+        // on listing.
         let (shortest, reading) = (SHORT_STEP.max(started.elapsed()), Instant::now());
         let (mut commits, mut bytes) = (Vec::new(), 0);
         for id in unread {

@@ -1,8 +1,8 @@
-//! Removes contents that indexes of earlier versions assign to repositories that never had them.
+//! Repairs indexes of earlier versions, which could attribute a content to a repository that never had it.
 //!
-//! When those versions merged segments, a repository that lacked an object got the text of another
-//! one. Each repository is compared with its mirror once. Contents that the mirror lacks are no
-//! longer found, and the repository is indexed again.
+//! When those versions merged segments, a repository with a missing object could get that object's text from another
+//! repository. Each repository is compared with its mirror once. Contents that the mirror lacks are hidden from
+//! searches, and the repository is indexed again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

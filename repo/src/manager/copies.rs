@@ -41,7 +41,7 @@ pub(crate) async fn compare_with_catalog(
     }
     let asked = Instant::now();
     let mut compared = inner.compared.lock().await;
-    // One comparison serves all callers that waited for its start.
+    // A comparison that began after this call did also answers this call.
     if compared.began.is_some_and(|began| began >= asked) {
         return Ok(());
     }
@@ -94,11 +94,11 @@ async fn compare_shard(
 ) -> Result<(), ManagerError> {
     let compare = |records: &[Record]| {
         for record in records {
-            // After a takeover, the shard's own state is more recent.
+            // After a takeover, the owner's state is newer than these records and must not be overwritten.
             if is_searched_copy(inner, cluster, shard) {
                 reconcile::note_outdated(inner, record)?;
             }
-            // Removals are final, and searches use the copy until the takeover ends.
+            // Apply removals even during a takeover: they are final, and searches still use the copy.
             if record.removed {
                 inner.visibility.hide(&record.repository.tenant, record.repository.id);
             }

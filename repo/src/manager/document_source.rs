@@ -1,4 +1,4 @@
-//! Traits by which the manager's creator supplies documents that do not come from git.
+//! Traits through which the application supplies documents that do not come from git.
 
 use std::fmt::Debug;
 
@@ -25,9 +25,8 @@ pub trait DocumentSource: Debug + Send + Sync {
 }
 
 pub trait Documents {
-    /// Reads the changes since `cursor`, which an earlier reading reached; `None` reads everything.
-    /// Blocks. Returns false if there is more to read: long readings are interrupted so that the
-    /// documents so far are indexed.
+    /// Reads the changes since `cursor`, the position that an earlier call reached; `None` reads everything. Blocks.
+    /// Returns false if more remains to be read: a long read stops early, so that the documents so far get indexed.
     fn read(&self, cursor: Option<&str>, into: &mut dyn DocumentSink)
     -> Result<bool, ManagerError>;
 
@@ -64,6 +63,6 @@ pub trait DocumentSink {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wiki {
     pub url: String,
-    /// Common beginning of the pages' web addresses.
+    /// Common prefix of the URLs of the wiki's pages.
     pub pages: String,
 }

@@ -1,5 +1,5 @@
-//! Repositories of documents that do not come from git, such as the issues of a forge. The
-//! manager's creator supplies the source.
+//! Repositories of documents that do not come from git, such as the issues of a forge. The application supplies the
+//! source.
 
 use std::fs;
 use std::sync::Arc;

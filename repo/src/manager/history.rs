@@ -1,8 +1,7 @@
 //! Background thread that reads the authors and dates of last changes.
 //!
-//! A repository's text is searchable long before, as reading the commits of an old repository takes
-//! minutes. Afterwards the thread joins the packs of document mirrors, which get a pack with each
-//! change.
+//! A repository's text becomes searchable without waiting for this thread, because reading a long history takes
+//! minutes. The thread also joins the packs of document mirrors, which gain a pack with each change.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -26,7 +25,7 @@ use crate::repository::EventKind;
 
 /// Idle time after which failed work is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
-/// A history is rebuilt once it has this many entries more than twice the number of documents.
+/// A history is rebuilt when its entries exceed twice the number of documents by this margin.
 const SPARE_ENTRIES: u64 = 1_000;
 
 pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
@@ -146,14 +145,14 @@ impl HistoryReader<'_> {
         if known.is_complete() {
             return false;
         }
-        // The gaps were not recorded. A complete reading records them.
+        // The gaps are unknown, so read the whole history, which records them.
         let Some(gaps) = known.gaps() else { return true };
         let mut reader = objects.reader();
         gaps.limit.is_some_and(|limit| limit < self.inner.config.history_commits)
             || ids(gaps.unreadable.iter()).iter().any(|id| committed_at(&mut reader, *id).is_some())
     }
 
-    /// Reads all commits, for the files whose last change `before` lacks.
+    /// Walks all commits to find the last changes that `before` lacks.
     fn read_all(
         &self,
         objects: &ObjectDb,
@@ -169,8 +168,8 @@ impl HistoryReader<'_> {
         Ok((update, gaps))
     }
 
-    /// Reads the new commits. Reads all commits if neither these nor `before` have the last change
-    /// of every file.
+    /// Walks the new commits. Falls back to all commits if some file's last change is neither among them nor in
+    /// `before`.
     fn read_new(
         &self,
         objects: &ObjectDb,
@@ -193,7 +192,7 @@ impl HistoryReader<'_> {
         let (mut left, mut gaps) = add(&mut update, found);
         left.retain(|file| is_unknown(before, file));
         match before.gaps() {
-            // The incomplete reading already tried all commits.
+            // The earlier walk already tried all commits, so its gaps still apply.
             Some(known) => gaps = known.clone(),
             None if left.is_empty() => {}
             None => {

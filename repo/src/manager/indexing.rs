@@ -86,7 +86,7 @@ impl Indexer<'_> {
             selected = git::newest(&self.fetched.refs, &objects, selected, limit);
         }
         let part = self.part(&objects, &selected, &held)?;
-        // With another number of parts, each part has other files.
+        // If the number of parts changes, files move between parts, so everything is listed.
         let whole = whole || shard.part(id) != part;
         let mut batch = Batch {
             indexing: self,
@@ -162,8 +162,8 @@ impl Indexer<'_> {
             }
             match reader.read(&id, self.inner.config.index.max_file_bytes, &mut buffer) {
                 Ok(Kind::Blob) => true,
-                // An omitted folder was damaged, and its files can be listed now. Other objects
-                // that are not files stay omitted.
+                // The omitted object was a damaged folder, whose files can be listed now. Other non-file objects stay
+                // omitted.
                 Ok(_) => {
                     let commit = held.get(omitted.revision);
                     let commit = commit.and_then(|id| ObjectId::from_hex(id.as_bytes()).ok());
@@ -190,7 +190,7 @@ impl Indexer<'_> {
             matches!(commit, Some(Ok(commit)) if commit == revision.target)
         };
         let needed = match self.wanted {
-            // Unchanged revisions need no further parts.
+            // If no revision changed, skip the measurement: the number of parts stays the same.
             IndexTarget::Whole { .. } if !self.whole && selected.iter().all(is_held) => 1,
             IndexTarget::Whole { parts } => {
                 let objects = (&self.fetched.mirror, objects);

@@ -1,7 +1,6 @@
-//! The parts that the manager shares with its scheduler, jobs and background threads.
+//! State that the manager shares with its scheduler, jobs and background threads.
 //!
-//! Each part owns its locks and does not know [`Inner`]. The methods here are those that need
-//! several parts.
+//! Each component owns its locks and does not depend on [`Inner`]. The methods here coordinate several components.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -150,8 +149,8 @@ impl Inner {
             .is_none_or(|cluster| cluster.held(shard).is_some_and(|held| held.is_serving()))
     }
 
-    /// Returns the catalog for changes of a repository. In a cluster, each change checks the epoch
-    /// under which the node holds the repository's shard.
+    /// Returns the catalog to use for changing a repository. In a cluster, each change checks the epoch under which the
+    /// node holds the repository's shard.
     pub(crate) fn catalog_of(&self, id: RepositoryId) -> Result<Catalog, ManagerError> {
         let Some(cluster) = &self.cluster else { return Ok(self.catalog.clone()) };
         let shard = self.index.number_of(id);
@@ -163,7 +162,7 @@ impl Inner {
         }
     }
 
-    /// Returns the catalog, or in a cluster one for each served shard, which checks the shard's epoch.
+    /// Returns one fenced catalog for each served shard, or the plain catalog outside of a cluster.
     pub(crate) fn catalogs(&self) -> Vec<Catalog> {
         let Some(cluster) = &self.cluster else { return vec![self.catalog.clone()] };
         let serving = cluster.all_held().into_iter().filter(|held| held.is_serving());
@@ -203,8 +202,8 @@ impl Inner {
         }
     }
 
-    /// Like [`Self::schedule_history`], but also retries files without a result, as the obstacle
-    /// may be gone.
+    /// Like [`Self::schedule_history`], but also retries files whose last change was not found, as missing commits may
+    /// have arrived.
     pub(crate) fn schedule_history_gaps(&self, id: RepositoryId) {
         let is_short = |shard: Arc<Shard>| {
             shard.history_pending(id) || shard.history(id).is_some_and(|known| !known.is_complete())

@@ -79,7 +79,7 @@ async fn index(
     let Some(mut record) = inner.catalog.record(id).await? else { return Ok(()) };
     // The repository is still hidden if the catalog's answer to its insertion was lost.
     if !record.removed && inner.visibility.show_new(&record) {
-        // A removal in the meantime either hides it afterwards, or is seen in this second read.
+        // Read the record again: a concurrent removal either appears in it, or hides the repository later.
         let Some(now) = inner.catalog.record(id).await? else { return Ok(()) };
         record = now;
     }
@@ -153,7 +153,7 @@ async fn index_mirror(
     .await?;
     let Some(fetched) = fetched else { return Ok(()) };
     inner.event(id, EventKind::Recovered, message).await;
-    // No request has this number, so the real job stays due.
+    // No real request has this number, so finishing this step leaves the real job due.
     let job = Job {
         repository: id,
         kind: JobKind::Reindex,
@@ -222,7 +222,7 @@ async fn record_fetch(
     Ok(inner.catalog_of(id)?.set_fetched(id, &facts).await?)
 }
 
-/// Records each notice once, as most of them repeat with every sync.
+/// Records each distinct notice only once, as most notices recur with every sync.
 async fn record_notices(
     inner: &Inner,
     id: RepositoryId,

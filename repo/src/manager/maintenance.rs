@@ -1,4 +1,5 @@
-//! Low-priority background thread that reads symbols, merges segments and handles damaged files.
+//! Low-priority background thread for index maintenance: extracts symbols, merges segments, requests reindexing after
+//! damage is detected, and returns free memory to the system.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -58,7 +59,7 @@ fn sweep(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
                 return Ok(());
             }
             match shard.maintain(&|| inner.stopping()) {
-                // The shard was released meanwhile.
+                // `Closed` means that this node released the shard during the sweep.
                 Err(IndexError::Closed { .. }) | Ok(Maintenance::Idle) => {}
                 Err(error) => return Err(error.into()),
                 _ => {
@@ -108,7 +109,7 @@ fn reindex_damaged(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerEr
                  repository is indexed again",
                 damage.detail
             );
-            // If another node owns the shard now, it finds the damage itself.
+            // Skip repositories whose shard has moved. The new owner checks its own files.
             for id in damage.repositories.into_iter().filter(|id| inner.owns_repository(*id)) {
                 runtime.block_on(async {
                     inner.event(id, EventKind::Damaged, &message).await;

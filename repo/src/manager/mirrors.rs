@@ -93,9 +93,9 @@ fn next(inner: &Inner) -> Option<(RepositoryId, MirrorWork)> {
     inner.backlog.mirrors.take_first(|id| inner.owns_repository(id))
 }
 
-/// Removes mirrors of shards that this node held neither at the previous check nor now, so that a
-/// shard that returns soon finds its mirrors. Mirrors that the catalog lacks stay. Returns the
-/// remaining mirrors of other shards.
+/// Removes the mirrors of shards that this node does not hold. A mirror is removed only if the previous check
+/// (`before`) also found it, so that a shard that returns soon keeps its mirrors. Mirrors unknown to the catalog are
+/// kept. Returns the remaining mirrors of other nodes' shards.
 fn remove_foreign_mirrors(
     inner: &Inner,
     runtime: &Handle,
@@ -336,7 +336,7 @@ impl MirrorBackup<'_> {
         let part = record.and_then(|record| record.repository.part);
         let id = part.map_or(self.id, |part| part.whole);
         let archive = self.runtime.block_on(self.inner.catalog.archive(id))?;
-        // Only the archive of an archived repository is complete.
+        // In other phases, the archive may be incomplete or about to be deleted.
         let is_archived = archive.as_ref().is_some_and(|archive| {
             matches!(archive.phase, ArchivePhase::Archived | ArchivePhase::Restoring)
         });
@@ -416,7 +416,7 @@ pub(super) fn copy_metadata_files(mirror: &Mirror, folder: &Path) -> Result<(), 
     Ok(())
 }
 
-/// Returns the refs whose objects are in the mirror. Of unselected refs only the names were fetched.
+/// Returns the refs whose objects are in the mirror. For unselected refs, only the names were fetched.
 pub(super) fn refs_with_objects(mirror: &Mirror) -> Result<Vec<(BString, ObjectId)>, ManagerError> {
     let refs = mirror.refs()?;
     let objects = mirror.objects(1)?;
@@ -438,7 +438,7 @@ pub(super) fn refs_with_objects(mirror: &Mirror) -> Result<Vec<(BString, ObjectI
     Ok(found)
 }
 
-/// Whether cold storage already has the state that the small files in `folder` describe.
+/// Whether cold storage already has the state that the metadata files in `folder` describe.
 fn is_same(folder: &Path, before: &ColdManifest) -> bool {
     let Some(files) = &before.files else { return false };
     METADATA_FILES.iter().chain([&TIPS_FILE]).all(|name| match files.get(*name) {

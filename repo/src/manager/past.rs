@@ -1,4 +1,4 @@
-//! Lets searches read commits that are not indexed from the mirrors.
+//! Reads unindexed commits from the mirrors, for searches at those commits.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -18,7 +18,7 @@ use crate::repository::Revision;
 const NO_MIRROR: &str = "the node that searched them has no git mirror yet; try again";
 const SHALLOW: &str = "the server lacks commits that old, as in a shallow clone";
 
-/// The reference is weak because the manager owns the index, which owns this.
+/// The reference is weak to avoid a cycle: the manager owns the index, which owns this value.
 pub(super) struct Mirrors(pub(super) Weak<Inner>);
 
 impl RevisionSource for Mirrors {

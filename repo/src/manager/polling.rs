@@ -1,7 +1,6 @@
-//! Polls remotes for changes, and those that change often more frequently.
+//! Polls remotes for changes. Recently changed remotes are polled more often.
 //!
-//! A poll without changes writes nothing to the catalog. Repositories whose forge reports changes
-//! are not polled.
+//! A poll without changes writes nothing to the catalog. Repositories whose forge reports changes are not polled.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -71,7 +70,7 @@ async fn poll_due(
         }
         asked.insert(id, Instant::now());
         let host = host_in(&url).map(str::to_owned);
-        // Later rounds poll the other repositories of a silent host, so that each round waits for it only once.
+        // Defer the other repositories of an unresponsive host, so that each round waits for that host only once.
         if host.as_ref().is_some_and(|host| silent.contains(host)) {
             continue;
         }
@@ -101,11 +100,11 @@ async fn poll(inner: &Arc<Inner>, id: RepositoryId) -> Result<bool, ManagerError
         |code: &str| UNREACHABLE_CODES.contains(&code) || ACCESS_DENIED_CODES.contains(&code);
     let answers = !matches!(&asked, Err(error) if UNREACHABLE_CODES.contains(&error.code()));
     let is_wanted = match (asked, failed) {
-        // The reason for the last failure may be gone.
+        // The remote answers again, so retry a sync that failed because it was unreachable or denied access.
         (Ok(has_changed), Some(code)) => has_changed || is_one_of(&code),
         (Ok(has_changed), None) => has_changed,
         (Err(_), Some(_)) => false,
-        // The sync will fail too, and record the reason for users.
+        // Request a sync anyway: it will fail too, and record the error for users.
         (Err(_), None) => !inner.stopping(),
     };
     if is_wanted {
@@ -114,8 +113,8 @@ async fn poll(inner: &Arc<Inner>, id: RepositoryId) -> Result<bool, ManagerError
     Ok(answers)
 }
 
-/// Returns an assumed time of the last poll before the start. It differs between repositories, so
-/// that they are not all polled at once. `None` if the clock cannot represent the time.
+/// Returns a fictitious time of the last poll before startup. It differs between repositories, so that they are not all
+/// polled at once. `None` if the clock cannot represent the time.
 fn staggered_last_poll(id: RepositoryId, interval: Duration) -> Option<Instant> {
     let share = id.0.as_bytes().last().map_or(0, |byte| u32::from(*byte));
     Instant::now().checked_sub(interval * share / 256)

@@ -1,4 +1,5 @@
-//! Hands out the queued pushes of the shards that this node owns, and indexes what each has changed.
+//! Provides the queued pushes of this node's shards to the alert evaluation, and builds a temporary index of each
+//! push's changes.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -131,7 +132,7 @@ pub struct PushedFiles {
     pub new: Vec<FileEntry>,
     /// Deleted files, and the old versions of modified ones.
     pub old: Vec<FileEntry>,
-    /// Sentence for users, if files are left out.
+    /// Message for users if files were left out.
     pub cut: Option<String>,
 }
 
@@ -157,7 +158,7 @@ impl PushReader {
         self.inner.stopping() || !self.inner.owns_repository(self.push.repository)
     }
 
-    /// Returns `None` for failures that another attempt would repeat.
+    /// Returns `None` for permanent failures, which a retry would not fix.
     fn with_trees<T>(
         &self,
         read: impl FnOnce(&mut Trees<'_, '_>) -> Result<T, GitError>,
@@ -187,7 +188,7 @@ impl PushReader {
         Ok(files.unwrap_or_else(|| unread(UNREADABLE)))
     }
 
-    /// Indexes files as if the pushed revision had no others.
+    /// Indexes `files` as the only files of the pushed revision.
     pub fn index_files(&self, files: &[FileEntry]) -> Result<Scratch, ManagerError> {
         let (name, commit) = (self.push.revision.clone(), self.push.commit.clone());
         let update = RepositoryUpdate {
@@ -199,7 +200,7 @@ impl PushReader {
         Ok(scratch)
     }
 
-    /// Indexes the commits that the revision has gained. Returns a sentence for users if some are left out.
+    /// Indexes the commits that the push added. Also returns a message for users if some were left out.
     pub fn index_commits(&self) -> Result<(Scratch, Option<String>), ManagerError> {
         let (mut commits, mut has_all) = (Vec::new(), false);
         if let Ok((base, commit)) = self.range {
@@ -228,7 +229,7 @@ impl PushReader {
             Ok(_) if has_all => self.cut.map(str::to_owned),
             Ok(_) => Some(format!("Only the newest {count} commits of the push were searched.")),
         };
-        // The index only needs the tip to reach every commit, so they are linked in a row.
+        // The index only requires every commit to be reachable from the tip, so the commits are linked as a chain.
         let graph = commits.iter().zip(1..).map(|(commit, next)| CommitNode {
             key: CommitKey::new(commit.id.as_bytes(), commit.committed),
             parents: Vec::from_iter(((next as usize) < count).then_some(next)),
@@ -256,7 +257,7 @@ fn changed_files(
     commit: ObjectId,
 ) -> Result<(Vec<FileEntry>, Vec<FileEntry>), GitError> {
     let Some(base) = base else { return Ok((Vec::new(), trees.list(&commit)?.files)) };
-    // The removed files of a difference lack their attributes, so both directions are read.
+    // `diff` returns removed files without their attributes, so a reverse diff provides the old files.
     if let Some(forward) = trees.diff(&base, &commit)?
         && let Some(backward) = trees.diff(&commit, &base)?
     {
@@ -271,8 +272,8 @@ fn changed_files(
     Ok((only_in(&old, &new), only_in(&new, &old)))
 }
 
-/// Leaves out files until the push is within its limits. Both versions of a file stay together,
-/// since the lines of the old one would otherwise count as new.
+/// Drops files until the push is within its limits. The old and new versions of a file are kept or dropped together,
+/// because without the old version, unchanged lines would count as new.
 fn within_limits(trees: &mut Trees<'_, '_>, mut files: PushedFiles) -> PushedFiles {
     let mut size_of =
         |file: &FileEntry| object_id(&file.content).and_then(|id| trees.size(&id)).unwrap_or(0);

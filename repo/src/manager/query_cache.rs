@@ -1,4 +1,4 @@
-//! Caches answers of the catalog that are needed often and take longer with more repositories.
+//! Caches the results of frequent catalog queries whose cost grows with the number of repositories.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -17,8 +17,8 @@ impl<T> Default for QueryCache<T> {
 }
 
 impl<T> QueryCache<T> {
-    /// Returns the cached answer if it is recent and `is_enough` accepts it. Otherwise runs the
-    /// query, whose answer also serves callers that wait meanwhile.
+    /// Returns the cached result if it is recent and `is_enough` accepts it. Otherwise runs the query; concurrent
+    /// callers wait and share its result.
     pub(crate) async fn get<E>(
         &self,
         is_enough: impl Fn(&T) -> bool,

@@ -1,6 +1,6 @@
-//! Reconciles the catalog, the index and the disk at a start and when a shard is taken over.
+//! Reconciles the catalog, the index and the disk at startup and when a shard is taken over.
 //!
-//! The catalog determines which repositories exist, the index which of their commits are indexed.
+//! The catalog determines which repositories exist. The index determines which of their commits are indexed.
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
@@ -56,7 +56,8 @@ async fn clean_index(shard: Arc<Shard>, catalog: &Catalog) -> Result<(), Manager
     for info in held {
         match known.get(&info.id) {
             None => unknown.push(info),
-            // Its removal from the index was interrupted, or cold storage had an older state of the shard.
+            // The archived repository's removal from the index was interrupted, or cold storage had an older state of
+            // the shard.
             Some(State::Archived) => catalog.request_job(info.id, JobKind::Sync).await?,
             Some(_) => {}
         }
@@ -154,7 +155,7 @@ async fn repositories(
             reconciled.add(inner, record);
         }
     }
-    // The number of archived repositories has no limit. Read only as many as answers can name.
+    // There can be any number of archived repositories. Read only as many as a search response can list.
     let mut pages = catalog.pages(shard, PageFilter::Archived);
     while inner.visibility.has_room_for_archived()
         && let Some(page) = pages.next().await?
@@ -172,8 +173,8 @@ async fn repositories(
     Ok(())
 }
 
-/// Repositories of a shard at its takeover. Until the takeover ends, a concurrent comparison of the
-/// shard's copy with the catalog may add stale entries.
+/// The correct visibility entries of a shard, collected during its takeover. They replace any stale entries that a
+/// concurrent comparison of the shard's copy with the catalog has added.
 #[derive(Default)]
 struct Reconciled {
     present: Vec<(String, RepositoryId)>,
@@ -195,7 +196,7 @@ impl Reconciled {
         }
     }
 
-    /// Discards all other entries of the shard.
+    /// Removes the shard's visibility entries that are not in `self`.
     fn settle(self, inner: &Inner, shard: u32) {
         let present = self.present.iter().map(|(tenant, id)| (&**tenant, *id));
         inner.visibility.show_only(shard, || true, present);
@@ -226,7 +227,7 @@ pub(crate) fn note_outdated(inner: &Inner, record: &Record) -> Result<(), Manage
     Ok(())
 }
 
-/// Removes the record that a repository is outdated if the index matches the catalog.
+/// Clears a repository's outdated flag if the index matches the catalog.
 pub(crate) fn check_outdated(inner: &Inner, record: &Record) -> Result<(), ManagerError> {
     if record.removed || difference(inner, &record.repository)?.is_none() {
         inner.visibility.set_outdated(&record.repository, false);
@@ -239,7 +240,7 @@ async fn repository(inner: &Inner, catalog: &Catalog, record: &Record) -> Result
     let id = repository.id;
     let planned = repository.next_attempt_at.is_some();
     if record.removed {
-        // Searches of the shard's former copy may have shown it until now.
+        // The repository may still be visible from the time when this shard was a copy.
         inner.visibility.hide(&repository.tenant, id);
         return Ok(catalog.request_job(id, JobKind::Remove).await?);
     }
@@ -249,7 +250,7 @@ async fn repository(inner: &Inner, catalog: &Catalog, record: &Record) -> Result
     let difference = difference(inner, repository)?;
     let is_idle = matches!(repository.state, State::Requested | State::Pending | State::Rejected);
     if inner.cluster.is_some() {
-        // Searches report this until the job below, or the planned one, is done.
+        // Searches report the repository as outdated until its next job is done.
         inner.visibility.set_outdated(repository, !is_idle && difference.is_some());
     }
     match repository.state {

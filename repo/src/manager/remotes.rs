@@ -18,7 +18,7 @@ const PAGE_SIZE: u32 = 500;
 /// Error codes that another credential may resolve.
 pub(super) const ACCESS_DENIED_CODES: [&str; 4] = [
     "authentication-required",
-    // Many hosts answer like this for private repositories.
+    // Many hosts report private repositories as not found.
     "remote-not-found",
     "credential-unavailable",
     "credentials-unavailable",

@@ -1,7 +1,7 @@
-//! Finds the commit that a revision names, among those that may be read.
+//! Resolves a revision to a commit, among the commits that may be read.
 //!
-//! These are the indexed branches and tags with their ancestors. A mirror has more: the copy of a
-//! local repository includes its other branches, its stashes and the objects of its alternates.
+//! Only the indexed branches and tags and their ancestors may be read. A mirror can hold more: the copy of a local
+//! repository includes its other branches, its stashes and the objects of its alternates.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ const MIN_ABBREVIATION: usize = 7;
 const MAX_NAMES_IN_ERROR: usize = 10;
 /// Maximum number of steps to a parent in one revision.
 const MAX_STEPS: usize = 100_000;
-/// Time after which a request stops reading the history. The next one continues there.
+/// Time after which a request stops walking the history. The next request resumes the walk.
 const ANCESTRY_DEADLINE: Duration = Duration::from_secs(10);
 const COMMIT_CACHE_BYTES: usize = 8 << 20;
 const MAX_CACHED_ANCESTRIES: usize = 256;
@@ -103,7 +103,7 @@ impl Revisions<'_> {
         Ok(Resolved { name: shortened(wanted), commit })
     }
 
-    /// Returns those of the commits that may be read.
+    /// Filters `commits` down to those that may be read.
     pub(super) fn readable(&self, commits: Vec<ObjectId>) -> Result<Vec<ObjectId>, ManagerError> {
         let tips = self.repository.revisions.iter().map(commit_of);
         let tips: Vec<ObjectId> = tips.collect::<Result<_, _>>()?;

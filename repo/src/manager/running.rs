@@ -36,8 +36,8 @@ pub(crate) struct RunningJobs {
 }
 
 impl RunningJobs {
-    /// Registers a job and returns its cancellation flag, or `None` if the repository already has
-    /// one. Jobs with `fills_disk` are cancelled when disk space runs low.
+    /// Registers a job and returns its cancellation flag, or `None` if the repository already has a running job. Jobs
+    /// with `fills_disk` are cancelled when disk space runs low.
     pub(crate) fn begin(
         &self,
         id: RepositoryId,

@@ -13,9 +13,9 @@ use super::query_cache::CACHE_FACTOR;
 use crate::catalog::{FairOrder, Job, JobKind, JobSource, now};
 use crate::{ManagerError, spans};
 
-/// Maximum sleep, after which jobs that another process put into the catalog are found.
+/// Maximum sleep between checks, which bounds the delay for jobs that another process adds to the catalog.
 const MAX_SLEEP: Duration = Duration::from_secs(30);
-/// Applies to repositories with parts on other nodes, whose changes wake nothing here.
+/// Maximum sleep while a split repository is watched, because changes to parts on other nodes do not wake this node.
 const MAX_SLEEP_WHILE_WATCHED: Duration = Duration::from_secs(1);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -42,8 +42,8 @@ pub(crate) async fn run(inner: Arc<Inner>) {
     while jobs.join_next().await.is_some() {}
 }
 
-/// Planned jobs as last listed, without those started since. With thousands of jobs, listing them
-/// after each one would take longer than the jobs.
+/// Cached list of planned jobs, minus the jobs started since. With thousands of jobs, querying the catalog after each
+/// job would take longer than the jobs themselves.
 #[derive(Default)]
 struct JobQueue {
     jobs: Vec<(JobSource, Job)>,
@@ -52,7 +52,7 @@ struct JobQueue {
 }
 
 impl JobQueue {
-    /// Lists the jobs again if the list is empty or old. Otherwise returns the time until then.
+    /// Reloads the list if it is empty or expired. Otherwise returns the time until it expires.
     async fn refresh(&mut self, inner: &Inner) -> Result<Option<Duration>, ManagerError> {
         if let Some(until) = self.until
             && Instant::now() < until
@@ -102,7 +102,7 @@ async fn start_due(
         if waits > 0 {
             sleep = sleep.min(Duration::from_millis(waits.unsigned_abs()));
         }
-        // Removals free disk space.
+        // Removals run even during a pause, because they free disk space.
         let is_due = waits == 0 && (paused.is_none() || job.kind == JobKind::Remove);
         if !is_due || !inner.owns_repository(job.repository) {
             left.push((source, job));

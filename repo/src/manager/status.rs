@@ -12,7 +12,7 @@ use crate::repository::{
     EventKind, PartOfRepository, Progress, Readiness, Repository, Revision, State,
 };
 
-/// Beyond this many planned jobs, a job that the cached list lacks counts as the last one: reading
+/// With more planned jobs than this, a job missing from the cached list is assumed to be last in the queue. Reloading
 /// thousands of jobs for each added repository would take longer than adding it.
 const MAX_EXACT_POSITIONS: usize = 500;
 
@@ -146,8 +146,8 @@ impl Inner {
         Ok(())
     }
 
-    /// Updates the watchers of repositories in several parts, as other nodes may index the other
-    /// parts. Returns whether there are any.
+    /// Updates the watchers of split repositories, whose other parts may be indexed on other nodes. Returns whether any
+    /// split repository is watched.
     pub(crate) async fn publish_parts(&self) -> Result<bool, ManagerError> {
         let watched = self.watchers.find(Repository::is_in_parts);
         for id in &watched {

@@ -53,7 +53,7 @@ impl ListFilter {
 pub struct FileContent {
     pub path: Vec<u8>,
     pub revision: String,
-    /// Commit of the revision, in hex.
+    /// The commit that the revision resolved to, in hex.
     pub commit: String,
     /// Git object id, in hex.
     pub object: String,
@@ -117,7 +117,7 @@ pub struct Health {
 /// Days without use after which repositories are archived; 0 disables it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IdleDays {
-    /// For tenants without an entry in `tenants`.
+    /// Default for tenants without an entry in `tenants`.
     pub usual: u32,
     pub tenants: BTreeMap<String, u32>,
 }

@@ -26,7 +26,7 @@ const ARCHIVE_INTERVAL: Duration = Duration::from_secs(3600);
 /// Days for which counts are kept, and in PostgreSQL also events.
 const RETENTION_DAYS: i64 = 400;
 const PAGE_SIZE: u32 = 500;
-/// Maximum number of repositories in usage statistics. The most searched ones are used.
+/// Maximum number of repositories in usage statistics. The most searched repositories are kept.
 const MAX_USAGE_ROWS: u32 = 100_000;
 
 pub(crate) async fn run(inner: Arc<Inner>) {
@@ -52,7 +52,7 @@ async fn flush(inner: &Inner) {
     if counts.is_empty() {
         return;
     }
-    // Several nodes do this at the same time. A common order prevents deadlocks.
+    // Several nodes flush their counts concurrently. Updating rows in the same order prevents deadlocks.
     counts.sort_by(|(a, _), (b, _)| a.cmp(b));
     if let Err(error) = inner.catalog.add_usage(today(), &counts).await {
         tracing::debug!(%error, "usage cannot be recorded yet");
@@ -69,7 +69,8 @@ async fn archive_idle(inner: &Inner) -> Result<(), ManagerError> {
     let rule = &inner.remotes.idle;
     let Some(fewest) = rule.fewest() else { return Ok(()) };
     let days = inner.catalog.days_with_running_nodes().await?;
-    // The day before the last `idle` days on which a node ran; today does not count.
+    // Counts back `idle` days on which a node ran, not including today. Repositories last used on or before the
+    // resulting day are idle.
     let since = |idle: u32| days.get(idle as usize).copied().filter(|_| idle > 0);
     let Some(latest) = since(fewest) else { return Ok(()) };
     for catalog in inner.catalogs() {
@@ -124,10 +125,10 @@ type MayFind<'a> = &'a (dyn Fn(&Repository) -> bool + Sync);
 type Usage = (Vec<(OffsetDateTime, UsageCounts)>, Vec<RepositoryUsage>);
 
 impl Operations<'_> {
-    /// Returns the usage of the last `days`, with the `listed` most searched repositories. `only`
-    /// restricts it to the repository with this id, name or URL. With `may_find`, reads count only
-    /// for repositories that the caller may find; removed ones are left out, as their permissions
-    /// are unknown. The searches of a day are those of the tenant, whatever they found.
+    /// Returns the usage of the last `days`, with the `listed` most searched repositories. `only` restricts the result
+    /// to the repository with this id, name or URL. With `may_find`, reads count only for repositories that the caller
+    /// may find; removed repositories are left out, as their permissions are unknown. `may_find` does not filter the
+    /// daily search counts.
     pub async fn usage(
         &self,
         only: Option<&str>,

@@ -1,8 +1,8 @@
-//! Which repositories searches see, and which of them the index lacks or has in an older state.
+//! Tracks which repositories are visible to searches, and which are unindexed or outdated.
 //!
-//! Every search needs this, so it is kept in memory. A search must read the visible repositories
-//! first, then the unindexed ones, and then the index. It misses none then: a repository that is
-//! not listed as unindexed was already indexed.
+//! Every search needs this state, so it is kept in memory. A search must read the visible repositories first, then the
+//! unindexed repositories, and then the index. In this order, each visible repository is either listed as unindexed or
+//! already in the index.
 //!
 //! `visible` is always locked before `unindexed` or `outdated`; those two are never locked together.
 
@@ -16,9 +16,8 @@ use parking_lot::{Mutex, RwLock};
 use crate::catalog::Record;
 use crate::repository::{Repository, State};
 
-/// Archived repositories are not added beyond this many entries, so answers name only some of them.
-/// Repositories that are still to be indexed are always added, as an answer without them would be
-/// incomplete.
+/// Beyond this many entries, archived repositories are not added, so responses list only some of them. Repositories
+/// that await indexing are always added, because a response must report them as missing.
 const MAX_UNINDEXED: usize = 50_000;
 
 type Unindexed = Arc<BTreeMap<RepositoryId, UnindexedRepository>>;

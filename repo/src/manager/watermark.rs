@@ -1,5 +1,5 @@
-//! Stops fetching and indexing while a disk is nearly full. The remaining space is for work that
-//! frees space, and for searched shards.
+//! Stops fetching and indexing while a disk is nearly full. The remaining space is reserved for work that frees space,
+//! and for serving shards.
 
 use std::path::PathBuf;
 use std::sync::Arc;

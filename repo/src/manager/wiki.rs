@@ -32,7 +32,7 @@ impl WikiMirror<'_> {
         self.mirror.path().join(name)
     }
 
-    /// Returns the commit whose pages the mirror has; empty if it has none.
+    /// Returns the wiki commit from which the mirror's pages were read; empty if the mirror has no pages.
     fn commit(&self) -> String {
         fs::read_to_string(self.path(COMMIT_FILE)).unwrap_or_default()
     }
@@ -88,7 +88,7 @@ impl WikiMirror<'_> {
         allow_missing_wiki(fetched, !self.commit().is_empty())
     }
 
-    /// Whether the wiki has other pages than the mirror. Blocks.
+    /// Whether the wiki's pages differ from the mirror's. Blocks.
     pub(super) fn has_changed(&self, wiki: Option<&Wiki>) -> Result<bool, ManagerError> {
         let has_pages = !self.commit().is_empty();
         let Some(wiki) = wiki else { return Ok(has_pages) };
@@ -106,8 +106,8 @@ impl WikiMirror<'_> {
     }
 }
 
-/// Returns `None` for a wiki without pages, which has no git repository. Some forges report that
-/// only to users with access, and ask others to sign in.
+/// Returns `None` for a wiki without pages, which has no git repository. Some forges report the missing repository only
+/// to users with access, and ask other users to sign in.
 fn allow_missing_wiki<T>(
     asked: Result<T, ManagerError>,
     has_pages: bool,
@@ -120,7 +120,7 @@ fn allow_missing_wiki<T>(
             Ok(None)
         }
         Err(ManagerError::Git(GitError::RemoteNotFound { .. })) => Ok(None),
-        // Pages that were read before stay while a credential is refused.
+        // If the mirror has pages, a refused credential is an error, so that the pages are not deleted.
         Err(ManagerError::Git(GitError::AuthenticationRequired { .. })) if !has_pages => Ok(None),
         asked => asked.map(Some),
     }

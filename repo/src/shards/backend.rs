@@ -12,8 +12,8 @@ pub type Exchange = Box<dyn FnOnce() -> Result<(), ManagerError> + Send>;
 /// A step in a shard's lifecycle, for observers such as the simulation.
 #[derive(Clone, Copy, Debug)]
 pub enum ShardEvent<'a> {
-    /// Cold storage is asked for the content of a shard. The answer must include every earlier
-    /// upload under an epoch up to `due`.
+    /// The node queries cold storage for a shard's content. The result must include every earlier upload under an epoch
+    /// up to `due`.
     Asks {
         due: u64,
     },
@@ -56,7 +56,7 @@ pub trait ShardBackend: Send + Sync + 'static {
     /// Hides a shard from searches, and closes it.
     fn close(&self, shard: u32) -> impl Future<Output = Result<(), ManagerError>> + Send;
 
-    /// Waits until nothing writes a shard. No new writes begin, as the shard is not served.
+    /// Waits for running writes to a shard. The shard is no longer served, so no new writes begin.
     fn stop_writing(&self, shard: u32) -> impl Future<Output = ()> + Send;
 
     /// Reconciles a shard that was taken over with the catalog. `lost` are files that cold storage

@@ -36,7 +36,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CopyStatus {
-    /// The owner's upload that the copy equals; `None` if there was none yet.
+    /// Position of the owner's upload that the copy matches; `None` if nothing was uploaded yet.
     pub position: Option<Position>,
     /// Milliseconds since the copy was last known to have everything that was uploaded.
     pub behind_ms: u64,
@@ -47,7 +47,7 @@ pub(crate) struct CopyState {
     content: Option<ColdManifest>,
     /// The last manifest that was found, with or without files.
     seen: Option<Position>,
-    /// Time at which the copy had everything that was uploaded.
+    /// Time at which the copy was last known to be up to date.
     current_at: Instant,
     polled_at: Instant,
     /// Time of the last listing, and the owner's epoch at that time.
@@ -83,13 +83,13 @@ impl CopyState {
             >= (self.changed_at.elapsed() / IDLE_TIME_DIVISOR).clamp(every, longest)
     }
 
-    /// A listing also finds the manifests of another owner; a request for the next manifest does
-    /// not.
+    /// Whether to list the manifests instead of requesting the next one. Only a listing finds the manifests of a new
+    /// owner.
     fn should_list(&self, epoch: u64, config: &ClusterShards) -> bool {
         self.listed.1 != epoch || self.listed.0.elapsed() >= config.list_every
     }
 
-    /// Returns the folder's content, or `None` if the folder may be ahead of it.
+    /// Returns the manifest that the folder matches, or `None` if the folder may have later commits.
     fn equals(&self) -> Option<&ColdManifest> {
         self.content.as_ref().filter(|_| !self.may_be_ahead)
     }
@@ -315,8 +315,9 @@ pub(crate) async fn catch_up(
     }
 }
 
-/// Replaces the content of a shard's folder, which is `known`, and opens it. If files are lost,
-/// nothing changes, except for the shard's owner: see [`PreparedFolder::lost`].
+/// Replaces the content of a shard's folder and opens the shard. `known` is the folder's current content. If cold
+/// storage has lost files, a copy stays unchanged, while the shard's owner continues without them: see
+/// [`PreparedFolder::lost`].
 async fn install(
     backend: &impl ShardBackend,
     shards: &Shards,
@@ -353,7 +354,7 @@ async fn install(
     Ok(PreparedFolder { source, bytes, content: here, is_durable: true, lost })
 }
 
-/// Links a local file into the new content if it is the same, and returns whether it is.
+/// Hard-links a local file into the new content if it is identical. Returns whether the file was linked.
 fn link(
     places: &ShardPaths,
     name: &str,
@@ -368,7 +369,7 @@ fn link(
             before.sha256 == file.sha256
                 && fs::metadata(&from).is_ok_and(|metadata| metadata.len() == file.bytes)
         }
-        // The content of the folder is unknown.
+        // The folder has no known manifest, so compare the file's checksum.
         None => file.is_at(&from),
     };
     if !is_same {

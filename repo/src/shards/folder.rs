@@ -27,15 +27,14 @@ const MAX_RESTORE_ATTEMPTS: usize = 5;
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Origin {
     cluster: Uuid,
-    /// Upload that the folder was equal to, and may have changed since; `None` if it started empty.
+    /// The last upload that the folder matched; the folder may have changed since. `None` if the shard started empty.
     uploaded: Option<Position>,
 }
 
 pub(crate) struct PreparedFolder {
     pub(crate) source: ShardSource,
     pub(crate) bytes: u64,
-    /// Upload that the folder is based on. In other uploads, the same file names may stand for
-    /// other files.
+    /// Upload that the folder is based on. Other uploads may have different files under the same names.
     pub(crate) content: Option<ColdManifest>,
     /// Whether the folder survives a crash of the machine. If not, [`make_durable`] must run before
     /// anything builds on it.
@@ -62,7 +61,7 @@ pub struct ShardPaths {
 }
 
 impl ShardPaths {
-    /// Returns the paths of a shard whose index is in `folder`; all others are beside it, in
+    /// Returns the paths of a shard whose index is in `folder`. The auxiliary files are stored next to that folder, in
     /// `index`.
     pub fn new(index: PathBuf, folder: PathBuf, shard: u32) -> Self {
         let beside = |what: &str| index.join(format!("{shard:04}.{what}"));
@@ -150,8 +149,8 @@ impl ShardPaths {
         sync_folder(&self.index)
     }
 
-    /// Replaces the folder by the restored one. Until it gets an origin, it is restored again after
-    /// a crash.
+    /// Replaces the folder with the restored one. If the node crashes before the origin is written, the shard is
+    /// restored again.
     fn install(&self) -> Result<(), ColdError> {
         self.clear()?;
         fs::remove_dir(&self.folder).map_err(ColdError::io("cannot remove", &self.folder))?;
@@ -213,13 +212,12 @@ pub(crate) async fn make_durable(
         Ok(places)
     })
     .await?;
-    // Not in the blocking thread: it continues after its caller was cancelled, and the folder may
-    // have other content by then.
+    // The origin is written here and not in the blocking thread, because that thread outlives a cancelled caller, and
+    // the folder may have other content by then.
     places.write_origin(cluster, Some(content))
 }
 
-/// Fetches the newest content that is usable. Without the shard's manifest, the other files are
-/// useless.
+/// Fetches the newest usable content. An upload whose index manifest is lost is unusable.
 async fn fetch(
     cold: &ColdStorage,
     places: &ShardPaths,
@@ -238,7 +236,7 @@ async fn fetch(
             let content = Some(found);
             return Ok(PreparedFolder { source, bytes, content, is_durable: false, lost });
         }
-        // Uploads above the origin are copies of the same content.
+        // Skip the manifests above `origin`, which are copies of the same content.
         content = cold.newest_below(shard, found.origin).await?;
     }
     let source = ShardSource::Empty;

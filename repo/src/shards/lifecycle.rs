@@ -64,8 +64,8 @@ pub async fn activate(
         Ok(activated) => {
             let seconds = started.elapsed().as_secs_f64();
             let Activated { source, bytes, awaits_catalog, .. } = activated;
-            // A shard that waits for the catalog is activated again and again, so this is logged
-            // only after a fetch.
+            // A shard that waits for the catalog is activated repeatedly, so those attempts are logged only if they
+            // fetched data.
             if is_done || bytes > 0 {
                 tracing::info!(
                     shard,

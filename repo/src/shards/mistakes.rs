@@ -5,7 +5,7 @@
 pub enum Mistake {
     /// A shard is served while it is being restored.
     ServedBeforeWhole,
-    /// A copy becomes the shard without the uploads that followed it.
+    /// A copy is promoted to owner without fetching the later uploads.
     PromotedAsItIs,
     /// The content of a disk is served, though other nodes have owned the shard since.
     OldDiskTrusted,
@@ -27,7 +27,7 @@ mod chosen {
         *MADE.lock() == Some(mistake)
     }
 
-    /// Makes this mistake, or none, in the whole process from now on.
+    /// Enables this mistake for the whole process; `None` disables it.
     pub fn make(mistake: Option<Mistake>) {
         *MADE.lock() = mistake;
     }

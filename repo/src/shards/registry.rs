@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
 // Tokio's clock, which the simulation controls.
-use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::copies::{CopyState, CopyStatus};
@@ -18,7 +18,7 @@ use crate::cold_storage::{ColdError, ColdManifest, ShardFence};
 use crate::config::ClusterShards;
 
 const NEVER_UPLOADED: u64 = u64::MAX;
-/// Time that the catalog has to answer before a shard is searched without it.
+/// Timeout for catalog queries, after which a shard is searched without the catalog.
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(4);
 /// Equals the timeout, so that only one caller at a time waits for an unavailable catalog.
 const CATALOG_RETRY_DELAY: Duration = CATALOG_TIMEOUT;
@@ -34,11 +34,10 @@ pub enum ShardState {
     },
     /// The shard is searched, indexed and uploaded.
     Serving,
-    /// The shard is searched but not indexed. Another node is to own it, and cold storage has all
-    /// of it.
+    /// The shard is searched but not indexed. It is fully uploaded and waits for another node to take it over.
     HandedOver,
-    /// The shard is a copy, which is searched and follows uploads. Its owner is another node, or
-    /// this one once the catalog answers.
+    /// The shard is a copy, which is searched and follows uploads. Either another node owns it, or this node waits for
+    /// the catalog to claim it.
     Replica,
     /// The shard is being released: writers are stopped, and what cold storage lacks is uploaded.
     Releasing,
@@ -53,12 +52,12 @@ pub struct ShardStatus {
     pub epoch: u64,
     #[serde(flatten)]
     pub state: ShardState,
-    /// Size of its index on this node's disk.
+    /// Size of the shard's index on this node's disk.
     pub bytes: u64,
     pub generation: u64,
     /// Generation that cold storage has; `None` if it has nothing of the shard.
     pub uploaded_generation: Option<u64>,
-    /// Milliseconds for which cold storage has lacked a commit; `None` if it has everything.
+    /// Milliseconds for which a commit has been waiting for its upload; `None` if everything is uploaded.
     pub upload_waits_ms: Option<u64>,
     pub upload_error: Option<String>,
     /// State of a copy, also while this node becomes its owner.
@@ -67,11 +66,11 @@ pub struct ShardStatus {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SearchedCopy {
-    /// Epoch of the owner that it follows.
+    /// Epoch of the owner that the copy follows.
     pub epoch: u64,
     /// Time since the copy was last known to have everything that its owner has uploaded.
     pub behind: Duration,
-    /// Whether that is longer than [`ClusterShards::stale_after`].
+    /// Whether `behind` exceeds [`ClusterShards::stale_after`].
     pub is_stale: bool,
 }
 
@@ -80,7 +79,7 @@ pub struct SearchedCopy {
 pub enum ShardSource {
     Local,
     ColdStorage,
-    /// Nothing: the shard is new, or its repositories are indexed again.
+    /// The shard starts empty: it is new, or its repositories are indexed again.
     Empty,
 }
 
@@ -107,11 +106,11 @@ impl Activated {
 /// A shard that this node holds or is taking over.
 pub struct ShardHandle {
     pub shard: u32,
-    /// Epoch under which it is held; for a copy, that of its owner.
+    /// Epoch under which the shard is held; for a copy, the owner's epoch.
     pub epoch: u64,
     state: Mutex<ShardState>,
     uploaded: AtomicU64,
-    /// Time since which cold storage lacks a commit.
+    /// Time since which a commit has been waiting for its upload.
     ahead_since: Mutex<Option<Instant>>,
     unsynced: Mutex<Option<ColdManifest>>,
     failing: Mutex<Option<UploadFailure>>,
@@ -184,7 +183,7 @@ impl ShardHandle {
         matches!(*self.state.lock(), ShardState::Serving)
     }
 
-    /// Returns whether searches may read it. Copies are found by [`Shards::searched_copy`].
+    /// Returns whether searches may read the shard as its owner. For copies, see [`Shards::searched_copy`].
     pub fn is_searched(&self) -> bool {
         matches!(*self.state.lock(), ShardState::Serving | ShardState::HandedOver)
     }
@@ -216,8 +215,8 @@ impl ShardHandle {
         *self.failing.lock() = None;
     }
 
-    /// Returns restored content that must become durable before anything is uploaded, because a
-    /// manifest states that this disk has everything that it builds on.
+    /// Returns restored content that has not been synced to disk yet. It must be synced before the next upload, because
+    /// an upload asserts that this disk has all the files that it builds on.
     pub(crate) fn unsynced(&self) -> Option<ColdManifest> {
         self.unsynced.lock().clone()
     }
@@ -322,8 +321,8 @@ impl Shards {
         true
     }
 
-    /// Runs a query that the caller can do without. Returns `None` if the catalog does not answer;
-    /// for a while, later callers get `None` at once.
+    /// Runs an optional query. Returns `None` if the catalog does not answer in time; until the retry delay has passed,
+    /// later callers get `None` at once.
     pub(crate) async fn ask_catalog<T>(
         &self,
         question: impl Future<Output = Result<T, CatalogError>>,
@@ -332,7 +331,7 @@ impl Shards {
             return Ok(None);
         }
         let answer = tokio::time::timeout(CATALOG_TIMEOUT, question).await.ok();
-        // An error that the database returns is an answer, too.
+        // An error that the database itself returns shows that it is available.
         let is_away = |error: &CatalogError| error.is_unavailable();
         let answer = answer.filter(|answer| !answer.as_ref().is_err_and(is_away));
         *self.catalog_retry_at.lock() =

@@ -1,7 +1,7 @@
 //! The task that uploads the commits of shards to cold storage.
 //!
-//! It compares generations, so it finds every commit, whatever caused it. All commits during one
-//! upload are sent together by the next.
+//! The task compares index generations, so it finds every commit, whatever caused it. Commits made during an upload are
+//! sent together by the next upload.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -54,11 +54,11 @@ pub async fn upload<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
             },
         }
     }
-    // Cancelled uploads continue after the next start, without the parts that were sent.
+    // Cancelled uploads resume after the next start, and skip the parts that were already sent.
     uploads.shutdown().await;
 }
 
-/// Returns whether something of a shard is to be uploaded now, and records since when.
+/// Returns whether a shard is due for an upload, and records since when it has had commits that are not uploaded.
 fn is_due(backend: &impl ShardBackend, held: &ShardHandle) -> bool {
     let generation = backend.generation(held.shard);
     let is_ahead = generation.is_some()
@@ -85,9 +85,8 @@ fn handle_result(
     }
 }
 
-/// Makes restored files durable while the shard is already served. After a failure this is not
-/// tried again, as the system may have dropped data that it did not write. The shard is restored
-/// again instead.
+/// Syncs restored files to disk while the shard is already served. A failed sync is not retried, because the kernel may
+/// have dropped the unwritten data. The shard is restored again instead.
 async fn sync(
     backend: &impl ShardBackend,
     shards: &Shards,
@@ -135,7 +134,8 @@ pub(crate) async fn upload_one(
         match shards.config.cold.collect_garbage(fence, grace).await {
             Ok(collected) => tracing::debug!(shard = held.shard, ?collected, "garbage collected"),
             Err(error) if error.is_fenced() => return Err(error.into()),
-            // The upload has succeeded; the next collection deletes the rest.
+            // The upload has succeeded, so a failed garbage collection is only logged. The next collection deletes the
+            // rest.
             Err(error) => {
                 tracing::warn!(shard = held.shard, %error, "cannot delete unneeded files from cold storage")
             }

@@ -102,7 +102,7 @@ async fn content(manager: &RepoManager, id: RepositoryId) -> Vec<u8> {
     manager.file(id, None, b"file").await.unwrap().content
 }
 
-/// Checks that only the repository's mirror is left of all attempts.
+/// Checks that the attempts left nothing behind but the repository's mirror.
 fn only_mirror(data: &TempDir, id: RepositoryId) {
     let folders: Vec<_> = std::fs::read_dir(config(data).base_path)
         .unwrap()
@@ -471,7 +471,7 @@ async fn a_restored_shard_is_served_before_it_is_durable_and_restored_again_afte
     let index = shared.path().join("b/index");
     assert!(!index.join("0000.origin").exists(), "not said to be whole");
     lose_unsynced(&index);
-    // The thread that synced has no caller any more, and must not record an origin.
+    // The syncing thread has outlived its caller, and must not record an origin.
     fail::remove("sync-shard");
     let b = member(&shared, "b").await;
     let source = b.activate_shard(0, 2, quiet()).await.unwrap().source;

@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use crate::catalog::{Databases, connect};
 
-/// Changes rows without the catalog.
+/// Runs SQL directly, bypassing the catalog.
 async fn change(url: &DatabaseUrl, statement: &'static str) {
     let changed = if url.expose().starts_with("sqlite:") {
         let mut connection = SqliteConnection::connect(url.expose()).await.unwrap();
@@ -30,7 +30,7 @@ async fn change(url: &DatabaseUrl, statement: &'static str) {
     assert_ne!(changed, 0, "{statement}");
 }
 
-/// Opens each database as two nodes.
+/// Opens two catalogs on each database, as two nodes would.
 async fn pairs(databases: &Databases) -> Vec<[Catalog; 2]> {
     databases.open().await.into_iter().zip(databases.open().await).map(Into::into).collect()
 }

@@ -214,8 +214,7 @@ async fn writes_of_a_former_owner_have_no_effect() {
         let late = folder(&[("manifest", b"late")]);
         let refused = storage.upload(&mut old, late.path(), 2, quiet()).await.unwrap_err();
         assert!(matches!(refused, ColdError::Fenced { epoch: 1, .. }), "{refused}");
-        // A paused owner has checked the fence before, and writes its manifest now. Nothing reads
-        // that manifest.
+        // A paused owner passed the fence check earlier, and writes its manifest now. That manifest is never read.
         assert!(storage.check_fence(&paused).await.is_err());
         assert_eq!(restored(&storage, &new).await, content(first.path()));
         let newer = folder(&[("manifest", b"newer")]);
@@ -308,8 +307,8 @@ async fn only_unreferenced_objects_are_collected() {
         let kept = storage.collect_garbage(&old, Duration::from_secs(3600)).await.unwrap();
         assert_eq!(kept, CollectedGarbage::default(), "within the grace period");
         let collected = storage.collect_garbage(&old, Duration::ZERO).await.unwrap();
-        // These are the fence and two versions, with the manifest of each version and the file that
-        // only it has.
+        // The three manifests are the fence and two old versions. Each old version has two files: its index manifest
+        // and one file that no other version has.
         assert_eq!((collected.manifests, collected.files, collected.bytes), (3, 4, 8));
         assert_eq!(restored(&storage, &old).await.len(), 3);
         let again = storage.collect_garbage(&old, Duration::ZERO).await.unwrap();

@@ -1,4 +1,4 @@
-//! Tests of an index in which the previous version gave repositories the texts of others.
+//! Tests of repairing an index in which the previous version attributed texts to the wrong repositories.
 
 use std::fs;
 use std::path::Path;

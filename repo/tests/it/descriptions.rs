@@ -127,7 +127,7 @@ async fn repository_changes_update_the_readers_version() {
     let databases = Databases::new().await;
     for catalog in databases.open().await {
         let version = async || catalog.readers_version().await.unwrap();
-        // This repository has the highest id, so a later one does not change the newest id.
+        // This repository has the highest possible id, so adding another repository does not change the highest id.
         let first = NewRepository { id: RepositoryId(Uuid::max()), ..new("a/first", "1") };
         inserted(&catalog, &first).await;
         assert_eq!(version().await, None);

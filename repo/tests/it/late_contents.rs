@@ -1,5 +1,5 @@
-//! Tests of files that could not be indexed at first. A sync finds them once they can be, and reads
-//! no other file again.
+//! Tests of files that could not be indexed at first. A sync indexes them once they are readable, without reading other
+//! files again.
 
 use std::time::Instant;
 

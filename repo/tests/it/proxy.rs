@@ -1,4 +1,4 @@
-//! A proxy between an S3 server and a node, which spoils requests and answers on demand.
+//! A proxy between a node and an S3 server, which injects faults into requests and responses.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -54,8 +54,7 @@ impl Proxy {
         Self { address, state, serving }
     }
 
-    /// Sets the fault. Returns the number of requests since the last change, and how many were
-    /// spoiled.
+    /// Sets the fault. Returns the number of requests since the last change, and how many of them got a fault.
     pub fn set_fault(&self, spoil: ProxyFault) -> (u64, u64) {
         let new = ProxyState { spoil, requests: 0, parts: 0, spoiled: 0 };
         let before = std::mem::replace(&mut *self.state.lock().unwrap(), new);

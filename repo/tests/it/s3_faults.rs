@@ -183,7 +183,7 @@ async fn a_bucket_that_may_only_be_read_can_be_restored_from_and_audited() {
     assert!(same(files.path(), into.path()));
     let audit = reader.verify(0, Depth::Contents, &|_| {}).await.unwrap();
     assert_eq!((audit.problems, audit.files), (Vec::new(), 4));
-    // The reader has not taken the right to write from the owner.
+    // The read-only node's attempt has not fenced the owner.
     writer.upload(&mut fence, files.path(), 2, quiet()).await.unwrap();
 }
 

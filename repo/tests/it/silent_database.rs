@@ -64,7 +64,7 @@ async fn pass_on(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, silent: Arc<At
             return;
         }
     }
-    // A silent connection does not report either that one end has closed.
+    // A silent connection does not forward the close of either end.
     if silent.load(Ordering::SeqCst) {
         std::future::pending::<()>().await;
     }

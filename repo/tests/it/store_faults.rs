@@ -34,7 +34,7 @@ enum Fault {
     Silent,
 }
 
-/// A folder whose next calls fail, as many as the test wants.
+/// A local object store that fails a configurable number of calls.
 #[derive(Debug)]
 struct FaultyStore {
     store: LocalFileSystem,
@@ -191,7 +191,7 @@ async fn calls_that_fail_are_tried_again_and_answers_may_be_lost() {
         let content = fence.content.as_ref().unwrap();
         cold.restore(content, into.path(), quiet()).await.unwrap();
         assert_eq!(std::fs::read(into.path().join("manifest")).unwrap(), b"three");
-        // No lost answer was taken for another writer's manifest.
+        // A write whose response was lost was never mistaken for another writer's manifest.
         assert_eq!(cold.newest(shard).await.unwrap().unwrap().position.sequence, 3);
     }
     let counts = cold.counts();

@@ -198,12 +198,12 @@ fn local_repositories_side_by_side_are_different() {
     for name in ["two", "three"] {
         let (plain, suffixed) = (parse(&path(name)), parse(&path(&format!("{name}.git"))));
         assert_ne!(plain.key(), suffixed.key());
-        // The catalog contains keys in these forms: one of a git folder with the ending, and one of
-        // a working tree.
+        // Existing catalogs contain keys in these forms: for a bare repository with the suffix `.git`, and for a
+        // working tree.
         assert_eq!(suffixed.key(), format!("file://{}", path(name)));
     }
     assert_eq!(parse(&origin.url()).key(), format!("file://{}/", origin.url()));
-    // As in git, the ending may be left out if there is no folder without it.
+    // As in git, the suffix `.git` may be omitted unless a folder without the suffix exists.
     std::fs::remove_dir_all(path("two")).unwrap();
     assert_eq!(parse(&path("two")), parse(&path("two.git")));
 }

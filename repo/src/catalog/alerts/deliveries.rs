@@ -53,9 +53,8 @@ pub struct Delivery {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DueDelivery {
     pub id: Uuid,
-    /// Attempts so far.
     pub attempts: u32,
-    /// The server that receives it: the channel's target, or `email` for the mail server.
+    /// The receiving server: the channel's target, or `email` for the mail server.
     pub receiver: String,
 }
 
@@ -122,8 +121,8 @@ fn millis_after(wait: Duration) -> i64 {
 }
 
 impl Catalog {
-    /// Lists due deliveries, at most `per_receiver` for each receiver. The receivers take turns, so
-    /// that the backlog of one does not hide the others.
+    /// Lists due deliveries, at most `per_receiver` for each receiver. Receivers are interleaved, so that one
+    /// receiver's backlog cannot starve the others.
     pub async fn due_alert_deliveries(
         &self,
         per_receiver: u32,
@@ -152,8 +151,7 @@ impl Catalog {
         Ok(rows.into_iter().map(due).collect())
     }
 
-    /// Begins an attempt, and keeps other nodes from the delivery for `lease`. Returns false if
-    /// another node was faster.
+    /// Begins an attempt and leases the delivery for `lease`. Returns false if another node leased it first.
     pub async fn lease_alert_delivery(
         &self,
         due: &DueDelivery,

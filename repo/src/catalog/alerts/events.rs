@@ -64,7 +64,6 @@ pub struct AlertMatch {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct EventContent {
-    /// Name of the repository.
     pub repository: String,
     /// The branch or tag that changed.
     pub revision: Option<String>,
@@ -74,7 +73,7 @@ pub struct EventContent {
     pub kind: MatchKind,
     /// Number of new matches, including those that are not listed.
     pub total: u64,
-    /// A sentence on the limit that ended the evaluation early. There may then be more matches.
+    /// Message for users if a limit ended the evaluation early, in which case there may be more matches.
     pub cut: Option<String>,
     pub matches: Vec<AlertMatch>,
 }
@@ -232,8 +231,8 @@ impl Catalog {
         rows.into_iter().map(event_of).collect()
     }
 
-    /// Removes a batch of events with their deliveries: those from before a time, and the oldest
-    /// ones of alerts that have too many. Returns their number.
+    /// Deletes a batch of events with their deliveries: events older than `before`, and the oldest events of alerts
+    /// that have too many. Returns the number of deleted events.
     pub async fn expire_alert_events(&self, before: OffsetDateTime) -> Result<u64, CatalogError> {
         let removed = on!(self, pool => sqlx::query(
             "DELETE FROM codesearch_alert_events WHERE id IN (SELECT id FROM \

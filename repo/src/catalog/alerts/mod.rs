@@ -21,7 +21,7 @@ pub struct Alert {
     pub id: Uuid,
     pub tenant: String,
     pub owner: String,
-    /// The owner's sign-in, from which a node derives the owner's permissions. It is no secret.
+    /// Describes the owner's sign-in, from which a node derives the owner's permissions. Contains no secret.
     pub credential: String,
     pub name: String,
     pub query: String,
@@ -31,7 +31,7 @@ pub struct Alert {
     /// SHA-256 of the feed's token, in hex.
     pub feed_hash: Option<String>,
     pub created_at: OffsetDateTime,
-    /// When it was created or last resumed.
+    /// Time at which the alert was created or last resumed.
     pub since: OffsetDateTime,
     pub last_event_at: Option<OffsetDateTime>,
 }
@@ -144,7 +144,8 @@ impl Catalog {
         let failed = || CatalogError::database("adding an alert");
         let is_postgres = matches!(self.pool, super::Pool::Postgres(_));
         Ok(in_transaction!(self, "adding an alert", tx => {
-            // Concurrent additions must not pass the limits together. SQLite has one writer.
+            // Serialises concurrent additions, which could otherwise exceed the limits. SQLite has a single writer
+            // anyway.
             if is_postgres {
                 sqlx::query("SELECT pg_advisory_xact_lock(hashtext('codesearch_alerts ' || $1))")
                     .bind(&alert.tenant)
@@ -310,7 +311,7 @@ impl Catalog {
         Ok(rows.into_iter().map(channel_of).collect())
     }
 
-    /// Lists the ids and encrypted secrets of all channels that have one.
+    /// Lists the id and encrypted secret of each channel that has a secret.
     pub async fn sealed_alert_channels(&self) -> Result<Vec<(Uuid, String)>, CatalogError> {
         let rows = on!(self, pool => sqlx::query_as(
             "SELECT id, sealed FROM codesearch_alert_channels WHERE sealed IS NOT NULL",

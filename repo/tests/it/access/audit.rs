@@ -100,7 +100,7 @@ async fn changed_and_deleted_records_are_found() {
     }
 }
 
-/// Changes to the log of a tenant with ten records, and the error for each.
+/// Ways to tamper with a log of ten records, each with the expected error.
 const CHANGES: [(&str, &[&str], &str); 12] = [
     (
         "a",
