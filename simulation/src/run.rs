@@ -359,7 +359,7 @@ fn end(fault: &Fault, cluster: &mut Cluster) {
         }),
         Fault::Loss(_) => cluster.network().set_fail_rate(0.0),
         Fault::Delay(_) => cluster.network().set_max_message_latency(NORMAL_NETWORK_LATENCY),
-        // Machines end these faults themselves.
+        // These faults need no undoing here: the simulated machine restarts or resumes the node by itself.
         Fault::Crash(_)
         | Fault::CrashWithDisks(_)
         | Fault::Drain(_)

@@ -58,7 +58,7 @@ impl Encoder {
     }
 }
 
-/// Decodes messages through chitchat's socket.
+/// Decodes messages by sending them to chitchat's socket.
 ///
 /// chitchat's socket silently drops what it cannot decode. So each message is followed by a marker, a valid message
 /// from another socket. When the marker arrives first, the message was invalid.

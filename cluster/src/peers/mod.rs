@@ -40,7 +40,7 @@ pub const TO_HEADER: &str = "aeterna-to";
 pub const PROOF_HEADER: &str = "aeterna-proof";
 /// Size limit of a message of a search or forwarded request.
 pub const MAX_DATA_BYTES: usize = 64 << 20;
-/// Size limit of any other message.
+/// Size limit of a message of the Raft group, a shard map or a proposal.
 pub const MAX_CONTROL_BYTES: usize = 4 << 20;
 /// Maximum number of open connections. The least recently used one is closed first.
 const MAX_CHANNELS: usize = 2_048;
@@ -153,7 +153,7 @@ impl Peers {
             .max_encoding_message_size(MAX_DATA_BYTES))
     }
 
-    /// Returns a client for all other calls. It connects on first use.
+    /// Returns a client for the Raft group, the shard map and proposals. It connects on first use.
     pub fn control(&self, name: &NodeName, address: &str) -> Result<NodeClient, PeersError> {
         let client = self.client(name, address, ChannelKind::Control)?;
         Ok(client

@@ -25,11 +25,11 @@ pub struct Rules {
     pub disk_grace: Duration,
     /// How long a voter may be away after an orderly stop before it is replaced.
     pub stop_grace: Duration,
-    /// How long to wait before stopping voters hand over their votes when the remaining ones are no majority. A
-    /// restarted node needs a moment to announce its return.
+    /// Delay before the votes of stopping voters are handed over, when the remaining voters are no majority. A
+    /// restarted node needs this time to announce its return.
     pub departure_grace: Duration,
-    /// How long stopping voters wait until others have the log and their votes. After that the remaining voters decide
-    /// alone.
+    /// How long stopping voters wait for successors to receive the log and take over their votes. After that, they are
+    /// removed without successors.
     pub successor_grace: Duration,
     /// After this time a node that has left is removed from the members.
     pub member_grace: Duration,

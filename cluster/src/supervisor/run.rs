@@ -208,8 +208,8 @@ pub(super) fn join_command(name: &NodeName, membership: &dyn MembershipApi) -> O
 
 type Draining = tokio::sync::Mutex<bool>;
 
-/// Announces that this node is back, in case it had left before its restart. It always does so: the departure may still
-/// be in the log of a node that is not the leader yet, and be committed long after this start.
+/// Proposes at every start that this node rejoins, even if the map does not mark it as leaving. A departure from before
+/// the restart may still be in the log of a future leader, and be committed long after this start.
 struct Rejoin {
     router: Arc<Router>,
     consensus: Arc<dyn ConsensusApi>,
@@ -234,7 +234,7 @@ impl Rejoin {
                 Some(true) => is_back |= self.join(&mut has_failed).await,
                 Some(false) if self.is_up_to_date(&map) => {
                     is_back = is_back || self.join(&mut has_failed).await;
-                    // Any later departure is intentional.
+                    // From now on, a leaving mark means that an operator drained this node.
                     if is_back {
                         return;
                     }

@@ -22,7 +22,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 const SLOW_MOTION: Duration = Duration::from_millis(10);
 /// Maximum number of intervals until all nodes have heard of each other.
 const MAX_INTERVALS: u32 = 200;
-/// Number of intervals that are measured.
+/// Length of the measurement, in gossip intervals.
 const MEASURED: u32 = 6;
 /// Number of nodes that are configured as seeds.
 const SEEDS: usize = 3;

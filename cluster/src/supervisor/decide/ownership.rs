@@ -11,8 +11,8 @@ use crate::supervisor::view::PeerView;
 /// Keeps a command well below its size limit, even with the longest names.
 const ASSIGNMENTS_AT_ONCE: usize = 1_024;
 
-/// Maximum number of shards that move for balance at once. With so few, nodes copy them all at the same time, and
-/// little has begun if the cluster changes meanwhile.
+/// Maximum number of shards that move for balance at once. The number is small, so that all copies can run concurrently
+/// and little work is wasted if the cluster changes meanwhile.
 const BALANCED_AT_ONCE: usize = 8;
 
 type Nodes = BTreeMap<NodeName, Node>;

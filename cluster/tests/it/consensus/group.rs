@@ -319,7 +319,7 @@ impl Group {
         self.lead(|leader| async move { leader.remove(id).await }).await;
     }
 
-    /// Waits until a node's status meets a condition.
+    /// Returns a node's status once it meets a condition.
     pub async fn status(&self, number: usize, what: impl Fn(&Status) -> bool) -> Status {
         let mut statuses = self.node(number).watch_status();
         with_timeout(
@@ -331,7 +331,6 @@ impl Group {
         .clone()
     }
 
-    /// Waits until a node's map meets a condition.
     pub async fn wait_for_map(
         &self,
         number: usize,
