@@ -17,15 +17,15 @@ use super::time_of;
 pub struct Me {
     /// Name of the person or service.
     pub principal: String,
-    /// Tenant that it belongs to.
+    /// Tenant of the caller.
     pub tenant: String,
-    /// Its roles.
+    /// Roles of the caller, such as `developer`.
     pub roles: BTreeSet<String>,
-    /// Its groups.
+    /// Groups of the caller, which policies can name.
     pub groups: BTreeSet<String>,
     /// Scopes of the token; null allows everything that the roles allow.
     pub scopes: Option<BTreeSet<String>>,
-    /// How it signed in: `local`, `administratorToken`, `token` or `openId`.
+    /// Sign-in method: `local`, `administratorToken`, `token` or `openId`.
     pub sign_in: String,
 }
 
@@ -59,10 +59,10 @@ fn names(scopes: &BTreeSet<Scope>) -> BTreeSet<String> {
 pub struct TokenRequest {
     /// Purpose of the token.
     pub description: String,
-    /// Principal of the token; default: the caller. Another one needs the action `ManageTokens`.
+    /// Principal of the token; default: the caller. Any other principal needs the action `ManageTokens`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub principal: Option<String>,
-    /// Tenant of the token; default: the caller's. Another one needs the administrator token.
+    /// Tenant of the token; default: the caller's. Any other tenant needs the administrator token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tenant: Option<String>,
     /// Roles of the token; default: the caller's. Other roles need `ManageTokens`.
@@ -85,15 +85,15 @@ pub struct TokenRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Token {
-    /// Id, by which it is revoked.
+    /// Id for revoking the token.
     pub id: String,
     /// Principal of the token.
     pub principal: String,
     /// Purpose of the token.
     pub description: String,
-    /// Roles that it gives.
+    /// Roles that the token grants.
     pub roles: BTreeSet<String>,
-    /// Groups that it gives.
+    /// Groups that the token grants membership in.
     pub groups: BTreeSet<String>,
     /// Scopes of the token; null allows everything that the roles allow.
     pub scopes: Option<BTreeSet<String>>,
@@ -127,7 +127,7 @@ impl From<TokenRecord> for Token {
     }
 }
 
-/// A token that was created.
+/// A new token with its secret.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CreatedToken {
@@ -141,7 +141,7 @@ pub struct CreatedToken {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TokenList {
-    /// The tokens.
+    /// The tokens on this page.
     pub tokens: Vec<Token>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
@@ -151,7 +151,7 @@ pub struct TokenList {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PolicyVersion {
-    /// Its number; 0 for the built-in policies.
+    /// Version number; 0 for the built-in policies.
     pub version: u64,
     /// When it was stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -179,7 +179,7 @@ impl From<StoredVersion> for PolicyVersion {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Policies {
-    /// The version.
+    /// Number, author and time of this version.
     #[serde(flatten)]
     pub version: PolicyVersion,
     /// Cedar texts by the names of their documents.
@@ -196,7 +196,7 @@ impl From<PolicySet> for Policies {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PolicyVersionList {
-    /// The versions.
+    /// The last hundred versions.
     pub versions: Vec<PolicyVersion>,
 }
 
@@ -218,17 +218,17 @@ pub struct PolicyRequest {
     pub dry_run: bool,
 }
 
-/// The text of a policy document, as a Cedar Agent takes it.
+/// The text of a policy document, in the request format of a Cedar Agent.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct PolicyText {
     /// Cedar policies.
     pub content: String,
 }
 
-/// A policy document, as a Cedar Agent has it.
+/// A policy document, in the response format of a Cedar Agent.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct PolicyDocument {
-    /// Its name, such as the path of a file.
+    /// Name of the document, such as the path of a file.
     pub id: String,
     /// Cedar policies.
     pub content: String,
@@ -238,7 +238,7 @@ pub struct PolicyDocument {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PolicyChanged {
-    /// The version in force: the new one, or with `dryRun` the one before.
+    /// The version in force: the new one or, with `dryRun`, the existing one.
     pub version: u64,
     /// Warnings about policies that are valid but probably mistaken.
     pub warnings: Vec<String>,
@@ -270,13 +270,13 @@ pub struct PermissionChange {
     pub kind: String,
     /// Name of the role or group.
     pub name: String,
-    /// The action.
+    /// Name of the action, such as `ReadRepository`.
     pub action: String,
     /// Resources on which the action is allowed now: `none`, `own`, `some` or `all`.
     pub before: String,
     /// Resources on which the action would be allowed.
     pub after: String,
-    /// A resource on which it would change; null for a tenant or the cluster.
+    /// An example of an affected resource; null for a tenant or the cluster.
     pub example: Option<String>,
 }
 
@@ -288,13 +288,13 @@ pub struct DecisionChange {
     pub tenant: String,
     /// Name of the caller.
     pub principal: String,
-    /// The action.
+    /// Name of the action, such as `ReadRepository`.
     pub action: String,
     /// Resource of the action.
     pub resource: String,
     /// Number of times that the decision was made.
     pub times: u64,
-    /// Time of the last one.
+    /// Time at which the decision was last made.
     pub last_at: String,
     /// Whether it would be allowed; the policies in force decide the opposite.
     pub allowed: bool,
@@ -306,10 +306,10 @@ pub struct DecisionChange {
 pub struct CheckRequest {
     /// Name of the caller.
     pub principal: String,
-    /// Its roles.
+    /// Roles to assume for the caller.
     #[serde(default)]
     pub roles: BTreeSet<String>,
-    /// Its groups.
+    /// Groups to assume for the caller.
     #[serde(default)]
     pub groups: BTreeSet<String>,
     /// Name of the action, such as `ReadRepository`.
@@ -328,7 +328,7 @@ pub struct CheckRequest {
 pub struct Checked {
     /// Whether the action is allowed.
     pub allowed: bool,
-    /// The policies that determined it.
+    /// The policies that determined the decision.
     pub policies: Vec<String>,
     /// The decision in a sentence.
     pub explanation: String,
@@ -338,7 +338,7 @@ pub struct Checked {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditEntry {
-    /// Its number in the tenant's log.
+    /// Position of the record in the tenant's log.
     pub sequence: u64,
     /// When it was written.
     pub at: String,
@@ -346,11 +346,11 @@ pub struct AuditEntry {
     pub principal: String,
     /// How the principal had signed in.
     pub sign_in: String,
-    /// The action.
+    /// Name of the action, such as `ReadRepository`.
     pub action: String,
     /// Resource of the action.
     pub resource: String,
-    /// Whether it was allowed.
+    /// Whether the action was allowed.
     pub allowed: bool,
     /// Id of the request.
     pub request_id: String,
@@ -426,22 +426,21 @@ impl AuditEntry {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditList {
-    /// The records.
+    /// The records on this page.
     pub records: Vec<AuditEntry>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
 }
 
-/// A log that was verified.
+/// The result of a successful verification of the audit log.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditVerified {
     /// Number of the first record that is kept.
     pub first: u64,
-    /// Number of the last one.
+    /// Number of the last record.
     pub last: u64,
-    /// Hash of the last record. Stored elsewhere, it later proves that no earlier record was
-    /// changed.
+    /// Hash of the last record. Store it elsewhere to prove later that no earlier record was changed.
     pub hash: String,
 }
 
@@ -458,7 +457,7 @@ pub struct BrokenAudit {
     pub at: Option<String>,
     /// Description of the inconsistency.
     pub reason: String,
-    /// Number of the last record before that is certainly intact; null when there is none.
+    /// Number of the last intact record before the inconsistency; null if there is none.
     pub intact: Option<u64>,
     /// Time of that record.
     pub intact_at: Option<String>,
@@ -477,11 +476,11 @@ impl From<&BrokenLog> for BrokenAudit {
     }
 }
 
-/// A sign-in that was started.
+/// A pending sign-in, which the person must confirm in a browser.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LoginStarted {
-    /// Code that the person compares with the page's, or types there.
+    /// Code that the person enters on the page, or compares with the code shown there.
     pub user_code: String,
     /// Page to open in a browser.
     pub verification_uri: String,

@@ -73,7 +73,7 @@ pub struct Alert {
 }
 
 impl Alert {
-    /// Describes an alert for `reader`, with those of `channels` that belong to it.
+    /// Builds the view of an alert for the principal `reader`. `channels` may include channels of other alerts.
     pub fn new(alert: stored::Alert, channels: &[stored::Channel], reader: &str) -> Self {
         let channels = channels.iter().filter(|channel| channel.alert == alert.id);
         let described = |channel: &stored::Channel| AlertChannel {
@@ -95,7 +95,7 @@ impl Alert {
         }
     }
 
-    /// Lists the channels and the feed for people.
+    /// Formats the channels and the feed as a readable list.
     pub fn destinations(&self) -> String {
         let channels = self.channels.iter().map(AlertChannel::to_string);
         channels.chain(self.feed.then(|| "feed".to_owned())).collect::<Vec<_>>().join(", ")
@@ -141,7 +141,7 @@ pub struct AlertEvent {
     pub kind: String,
     /// Number of new matches, including those that are not listed.
     pub total: u64,
-    /// A sentence on the limit that ended the evaluation early. There may then be more matches.
+    /// Describes the limit that ended the evaluation early, if any. There may then be more matches.
     pub cut: Option<String>,
     /// The first 20 matches.
     pub matches: Vec<AlertMatch>,
@@ -151,7 +151,7 @@ pub struct AlertEvent {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AlertMatch {
-    /// Empty if the match is in no file.
+    /// Empty if the match is not in a file.
     pub path: String,
     /// Line number, from 1.
     pub line: Option<u32>,

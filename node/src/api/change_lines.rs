@@ -1,11 +1,10 @@
-//! Prepares results of `type:diff` and `type:commit` for everything that shows them as text.
+//! Helpers for displaying results of `type:diff` and `type:commit` as text.
 
 use super::changes::{Change, ChangedLine, LineChange};
 use super::search::{Chunk, Position, Range, SearchResult, Span};
 
 const COMMIT_DIGITS: usize = 10;
 
-/// Abbreviates the id of a commit.
 pub fn short_commit(id: &str) -> &str {
     id.get(..COMMIT_DIGITS).unwrap_or(id)
 }
@@ -45,7 +44,7 @@ impl LineChange {
 }
 
 impl SearchResult {
-    /// Returns the changed lines as chunks of adjacent ones. If any has a match, only those within `around` lines of a
+    /// Groups adjacent changed lines into chunks. If any line has a match, only the lines within `around` lines of a
     /// match are kept. Offsets count from the start of each chunk.
     pub fn changed_chunks(&self, around: usize) -> Vec<(LineChange, Chunk)> {
         let has_match = |line: &ChangedLine| !line.ranges.is_empty();
@@ -67,7 +66,7 @@ impl SearchResult {
     }
 }
 
-/// Joins lines, of which there is at least one.
+/// Joins lines into a chunk. `lines` must not be empty.
 fn chunk_of(lines: &[&ChangedLine]) -> Chunk {
     let (mut content, mut ranges) = (String::new(), Vec::new());
     for line in lines {

@@ -1,4 +1,4 @@
-//! The parts of results of `type:diff` and `type:commit` that results about code do not have.
+//! The fields that only results of `type:diff` and `type:commit` have.
 
 use aeterna_index::search::{FoundChange, FoundHunk, FoundLine};
 use serde::{Deserialize, Serialize};
@@ -41,7 +41,7 @@ pub struct MatchedHunk {
     pub new_start: u32,
     /// Number of added lines.
     pub new_lines: u32,
-    /// The removed lines, then the added ones. Of a long hunk, only those with matches and their context.
+    /// The removed lines, then the added ones. A long hunk has only the matching lines and their context.
     pub lines: Vec<ChangedLine>,
 }
 
@@ -52,7 +52,7 @@ pub struct ChangedLine {
     pub kind: LineChange,
     /// Its number from 1: in the commit if it was added, in the parent if it was removed.
     pub line: u32,
-    /// The line without its line feed; bytes that are no text are replaced by U+FFFD.
+    /// The line without its line feed; undecodable bytes are replaced by U+FFFD.
     pub content: String,
     /// Matched bytes of `content`, ascending.
     pub ranges: Vec<Span>,
@@ -65,9 +65,9 @@ pub struct ChangedLine {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LineChange {
-    /// The commit has it, and its parent does not.
+    /// The line is in the commit, but not in its parent.
     Added,
-    /// The parent has it, and the commit does not.
+    /// The line is in the parent, but not in the commit.
     Removed,
 }
 

@@ -29,13 +29,13 @@ impl Health {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterStatus {
-    /// Identity of the cluster, claimed once.
+    /// Unique id of the cluster, which never changes.
     pub cluster_id: String,
     /// Name of the node that answers.
     pub node: String,
     /// Health of the cluster.
     pub status: Health,
-    /// Why it is not green.
+    /// Reasons why the status is not green.
     pub reasons: Vec<String>,
     /// Version of the shard map that this node follows.
     pub map_version: u64,
@@ -67,7 +67,7 @@ pub struct Raft {
     /// Role of the node: `leader`, `follower`, `candidate`, `learner`, `stopped`, `waiting` (for
     /// disk space) or `outside`. In the last two, it knows the group's state from gossip.
     pub role: String,
-    /// Its term.
+    /// Current Raft term of the node.
     pub term: u64,
     /// Name of the leader; missing while there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -81,7 +81,7 @@ pub struct Raft {
     pub last_log: u64,
     /// Position up to which a majority has the log, as far as the node knows.
     pub committed: u64,
-    /// Position up to which this node has applied it.
+    /// Position up to which this node has applied the log.
     pub applied: u64,
 }
 
@@ -89,7 +89,7 @@ pub struct Raft {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RecoverRequest {
-    /// Names of all voters that do not run. They must not come back with their disks while the group is recovered.
+    /// Names of all voters that are down. They must not return with their disks while the group is being recovered.
     pub lost: Vec<String>,
     /// Only check whether the group can be recovered.
     #[serde(default)]
@@ -100,7 +100,7 @@ pub struct RecoverRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RecoverPlan {
-    /// The node that recovers it, and is its only voter at first.
+    /// The node that recovers the group, and is its only voter at first.
     pub node: String,
     /// Voters that still run, and join the new group once they have restarted.
     pub stays: Vec<String>,
@@ -108,11 +108,11 @@ pub struct RecoverPlan {
     pub dry_run: bool,
 }
 
-/// A node.
+/// A member of the cluster, or another node known from gossip.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Node {
-    /// Its name.
+    /// Name of the node.
     pub name: String,
     /// `alive`, `suspected` (slow to answer), `joining` (known, but no heartbeat seen yet),
     /// `draining`, `left` or `dead`.
@@ -123,7 +123,7 @@ pub struct Node {
     pub http: String,
     /// Its gRPC address for other nodes.
     pub grpc: String,
-    /// Address of its gossip.
+    /// Its gossip address.
     pub gossip: String,
     /// Version of its program.
     pub version: String,
@@ -145,15 +145,15 @@ pub struct Node {
     pub shards_replicated: u32,
     /// Number of shards that it reports as served.
     pub shards_serving: u32,
-    /// Whether it votes.
+    /// Whether the node is a Raft voter.
     pub voter: bool,
 }
 
-/// A shard.
+/// The placement and state of a shard.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Shard {
-    /// Its number.
+    /// Number of the shard.
     pub shard: u32,
     /// Grows by one with each change of owner.
     pub epoch: u64,
@@ -182,7 +182,7 @@ pub struct Shard {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Move {
-    /// Its number.
+    /// Number of the shard.
     pub shard: u32,
     /// The current owner.
     pub from: String,
@@ -202,9 +202,9 @@ pub struct Move {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Restore {
-    /// Its number.
+    /// Number of the shard.
     pub shard: u32,
-    /// The node.
+    /// Name of the downloading node.
     pub node: String,
     /// Bytes downloaded so far.
     pub bytes_done: u64,
@@ -261,7 +261,7 @@ pub struct Rebalance {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Balance {
-    /// Its name.
+    /// Name of the node.
     pub name: String,
     /// Shards that it owns.
     pub shards_before: u32,

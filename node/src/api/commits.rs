@@ -1,4 +1,4 @@
-//! Commits, lists of them, and the differences between two.
+//! Commits, commit lists and diffs.
 
 use std::ops::Range;
 
@@ -14,7 +14,7 @@ use super::repos::TreeEntry;
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CommitDetails {
-    /// Its id.
+    /// Full commit id.
     pub id: String,
     /// Who wrote it, such as `Ada Lovelace <ada@example.org>`.
     pub author: String,
@@ -111,7 +111,7 @@ pub enum DiffDetail {
 pub struct Diff {
     /// Commit that `rev` names.
     pub commit: String,
-    /// Commit that it is compared with; null for a commit without parents.
+    /// The commit that is compared against; null for a commit without parents.
     pub base: Option<String>,
     /// The files, sorted by path.
     pub files: Vec<ChangedFile>,
@@ -119,7 +119,7 @@ pub struct Diff {
     pub file_count: usize,
     /// `offset` of the next page; null on the last one.
     pub next_offset: Option<usize>,
-    /// Whether files are missing, because they are too many or a folder is damaged.
+    /// Whether files are missing, because there are too many or a folder is damaged.
     pub files_cut: bool,
     /// Whether renamed files may be listed as deleted and added, because they are too many or too large.
     pub renames_cut: bool,
@@ -212,7 +212,8 @@ pub struct Hunk {
     pub new_lines: u32,
     /// The nearest line above that begins with a letter, which often names the function.
     pub heading: String,
-    /// Lines after a space, `-` or `+`; a note after a backslash follows a line without a line feed.
+    /// The lines, each prefixed with a space, `-` or `+`. A line without a line feed is followed by a note that starts
+    /// with a backslash.
     pub lines: Vec<String>,
 }
 

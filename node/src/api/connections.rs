@@ -24,8 +24,7 @@ pub struct ConnectRequest {
     /// `policies`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub permissions: Option<Permissions>,
-    /// With `policies`: confirms that everyone whom the policies allow will find the private
-    /// repositories too.
+    /// With `policies`: confirms that private repositories become visible to everyone whom the policies allow.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub show_private: bool,
 }
@@ -126,7 +125,7 @@ pub struct ConnectionFilter {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Connection {
-    /// Identity.
+    /// Id of the connection.
     pub id: String,
     /// The forge, with the owner whose repositories are added.
     pub url: String,
@@ -140,9 +139,9 @@ pub struct Connection {
     pub has_webhook: bool,
     /// Number of the forge's repositories that pass the filter.
     pub repositories: u64,
-    /// Number of those that were added.
+    /// Number of repositories that were added.
     pub added: u64,
-    /// Number of those that cannot be added.
+    /// Number of repositories that cannot be added.
     pub failed: u64,
     /// Number of added repositories that cannot be fetched or indexed.
     #[serde(default)]
@@ -150,8 +149,8 @@ pub struct Connection {
     /// Why the issues of a repository cannot be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issues_error: Option<String>,
-    /// Number of repositories whose data from the forge is incomplete. With the forge's
-    /// permissions, nobody finds those that may be private.
+    /// Number of repositories whose data from the forge is incomplete. With the forge's permissions, any of them that
+    /// may be private is hidden from everyone.
     #[serde(default)]
     pub untold: u64,
     /// Whether private repositories are hidden from everyone, because their permissions are too
@@ -165,9 +164,9 @@ pub struct Connection {
     /// Explains who finds the private repositories, if no source of permissions was chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notice: Option<String>,
-    /// When all of the forge was last listed; null before the first time.
+    /// When the forge's repositories were last listed in full; null before the first time.
     pub listed_at: Option<String>,
-    /// When it is listed next.
+    /// When the forge's repositories are listed next.
     pub next_look_at: String,
     /// Why the last attempt failed.
     pub last_error: Option<String>,
@@ -187,7 +186,7 @@ pub struct Connection {
 pub struct RepositoryError {
     /// Its name on the forge.
     pub name: String,
-    /// The reason.
+    /// Why the repository cannot be added, or which of its data is missing.
     pub error: String,
 }
 
@@ -196,7 +195,7 @@ pub struct RepositoryError {
 pub struct Webhook {
     /// Path of this server to send messages to, as JSON.
     pub path: String,
-    /// Secret to sign them with.
+    /// Secret for signing the messages.
     #[serde(serialize_with = "exposed")]
     #[schema(value_type = String)]
     pub secret: Secret,
@@ -242,6 +241,6 @@ impl Connection {
 /// Connections, by URL.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ConnectionList {
-    /// The connections.
+    /// All connections of the caller's tenant.
     pub connections: Vec<Connection>,
 }

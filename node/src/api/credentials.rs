@@ -37,9 +37,9 @@ pub(super) fn exposed<S: Serializer>(
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CredentialRequest {
-    /// Remotes that it is for: a host, or folders on it, such as `git.example.com/acme`.
+    /// URL prefix of the remotes that use the credential: a host, or a path on it, such as `git.example.com/acme`.
     pub prefix: String,
-    /// Its secret.
+    /// The secret, or its location in a secret store.
     pub secret: SecretSource,
     /// How it is used: `password` (also for tokens), `ssh-key`, `github-app` or `oauth`. Default: `ssh-key` for a
     /// private key, `github-app` with `appId`, `oauth` with `tokenUrl`, else `password`.
@@ -97,13 +97,13 @@ pub struct RotateRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Credential {
-    /// Id.
+    /// Id of the credential.
     pub id: String,
-    /// Remotes that it is for.
+    /// URL prefix of the remotes that use the credential.
     pub prefix: String,
     /// `token`, `password`, `ssh-key`, `github-app` or `oauth`.
     pub kind: String,
-    /// User name.
+    /// User name that is sent with the secret.
     pub user: Option<String>,
     /// Location of the secret.
     pub secret_in: String,
@@ -144,7 +144,7 @@ impl From<Stored> for Credential {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CredentialList {
-    /// The credentials.
+    /// All credentials of the caller's tenant.
     pub credentials: Vec<Credential>,
 }
 
@@ -152,7 +152,7 @@ pub struct CredentialList {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CredentialChanged {
-    /// The credential.
+    /// The credential after the change, without its secret.
     pub credential: Credential,
     /// Number of repositories that are fetched again after their remotes had refused access. Counts
     /// only those that the caller may find.
@@ -163,7 +163,7 @@ pub struct CredentialChanged {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CredentialTestRequest {
-    /// URL of a repository that the credential is for. Default: a repository that was added.
+    /// URL of a repository within the credential's prefix. Default: one that was already added.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
 }

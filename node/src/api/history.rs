@@ -1,4 +1,4 @@
-//! The commits that a file comes from.
+//! File history and blame.
 
 use std::collections::HashSet;
 
@@ -9,11 +9,11 @@ use utoipa::ToSchema;
 
 use super::{text_of, time_of};
 
-/// A commit.
+/// Summary of a commit.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Commit {
-    /// Its id.
+    /// Full commit id.
     pub id: String,
     /// Who wrote it, such as `Ada Lovelace <ada@example.org>`.
     pub author: String,
@@ -32,7 +32,7 @@ pub struct Commit {
 pub struct FileInCommit {
     /// Its path in this commit.
     pub path: String,
-    /// The path's bytes, only where they are not UTF-8.
+    /// The path's bytes in base64, if they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path_base64: Option<String>,
     /// Its former path, if the commit renamed it.
@@ -99,9 +99,9 @@ pub struct BlamedLines {
     pub first: u32,
     /// Number of the last line.
     pub last: u32,
-    /// Id of the commit; null where it was not found in time, or the server does not have it.
+    /// Id of the commit; null if the time limit was reached, or if the server lacks the commit.
     pub commit: Option<String>,
-    /// The place of these lines before the commit; missing if the commit added the file.
+    /// The position of these lines before the commit; missing if the commit added the file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous: Option<PreviousLine>,
 }
@@ -112,9 +112,9 @@ pub struct BlamedLines {
 pub struct PreviousLine {
     /// Id of the parent commit.
     pub commit: String,
-    /// The file's path there.
+    /// The file's path in the parent commit.
     pub path: String,
-    /// The path's bytes, only where they are not UTF-8.
+    /// The path's bytes in base64, if they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path_base64: Option<String>,
     /// Number of the line at which the change was made, from 1.
@@ -147,7 +147,7 @@ impl From<LineOrigins> for FileBlame {
             }
         });
         let lines = lines.collect();
-        // A commit may have lines of the file under several paths.
+        // A commit appears several times if it contributed lines under several paths.
         let mut seen = HashSet::new();
         let commits = blame.origins.into_iter().map(|origin| Commit::from(origin.commit));
         Self { lines, commits: commits.filter(|commit| seen.insert(commit.id.clone())).collect() }

@@ -7,7 +7,7 @@ const PATH: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 /// Characters that are escaped in a parameter value or a single path segment.
 const VALUE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-/// Ends the repository's name: no part of a name begins with a dash.
+/// Marks the end of the repository's name. It is unambiguous, because no segment of a name begins with a dash.
 pub const SEPARATOR: &str = "/-/";
 
 /// Escapes a parameter value or a single path segment.
@@ -15,7 +15,7 @@ pub fn value(text: impl AsRef<[u8]>) -> String {
     percent_encode(text.as_ref(), VALUE).to_string()
 }
 
-/// The overview of a repository.
+/// Returns the URL of a repository's overview page.
 pub fn repository(name: &str) -> String {
     format!("/r/{}", percent_encode(name.as_bytes(), PATH))
 }
@@ -24,14 +24,14 @@ pub fn commit(name: &str, id: &str) -> String {
     format!("{}{SEPARATOR}commit/{}", repository(name), value(id))
 }
 
-/// A file or folder: `kind` is `file`, `raw` or `tree`.
+/// Returns the URL of a file or folder; `kind` is `file`, `raw` or `tree`.
 pub fn path(kind: &str, name: &str, path: &[u8], revision: &str) -> String {
     let revision =
         if revision.is_empty() { String::new() } else { format!("?rev={}", value(revision)) };
     format!("{}{SEPARATOR}{kind}/{}{revision}", repository(name), percent_encode(path, PATH))
 }
 
-/// Parameters that name a path to the API.
+/// Returns the query string that passes a path and a revision to the API.
 pub fn api_path(path: &[u8], revision: &str) -> String {
     let path = match std::str::from_utf8(path) {
         Ok(path) => format!("?path={}", value(path)),

@@ -66,7 +66,7 @@ const MILLISECONDS: EncodedConfig = Config::DEFAULT
     .encode();
 
 pub fn time_of(at: OffsetDateTime) -> String {
-    // A time before year 0 or after 9999 has no RFC 3339 form; nothing here makes one.
+    // Formatting fails only for years before 0 or after 9999, which the server never produces.
     at.format(&Iso8601::<MILLISECONDS>).unwrap_or_default()
 }
 

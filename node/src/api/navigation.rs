@@ -47,14 +47,13 @@ impl PositionParameters {
         Some(Self { repo, path, line: line.parse().ok()?, ..Self::default() })
     }
 
-    /// Returns the parameters as a URL has them.
+    /// Returns the parameters as a query string.
     pub fn encoded(&self) -> String {
         // This cannot fail: all fields are texts or numbers.
         serde_urlencoded::to_string(self).unwrap_or_default()
     }
 }
 
-/// The kind of a lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lookup {
     Definitions,
@@ -73,7 +72,7 @@ impl Lookup {
     }
 }
 
-/// The places that belong to a name.
+/// The definitions, references or implementations of a name.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Navigation {
@@ -114,13 +113,13 @@ impl Navigation {
     }
 }
 
-/// How certain it is that a place belongs to the name.
+/// How certain it is that a result refers to the same symbol as the name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum Confidence {
-    /// Scopes, imports and declared types, or a SCIP index, lead there.
+    /// Confirmed by scopes, imports and declared types, or by a SCIP index.
     Sure,
-    /// It fits, but a step was guessed.
+    /// Plausible, but one step of the resolution was a guess.
     Likely,
     /// Only the name is the same.
     SameName,
@@ -146,7 +145,7 @@ impl From<syntax::Confidence> for Confidence {
     }
 }
 
-/// A name in a file.
+/// An occurrence of a name in a file.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Place {
@@ -166,7 +165,7 @@ pub struct Place {
     pub column: u32,
     /// Column after the name; equal to `column` if the place is a whole file, such as a module.
     pub end_column: u32,
-    /// How certain the place is.
+    /// How certain it is that this occurrence refers to the same symbol.
     pub confidence: Confidence,
     /// Whether the name is defined here.
     pub is_definition: bool,
@@ -176,7 +175,7 @@ pub struct Place {
     /// Enclosing symbol of a definition, such as the type of a method.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container: Option<String>,
-    /// The line. A long one is cut around the name, and has `…` there.
+    /// Text of the line. A long line is truncated around the name, with `…` at the cuts.
     pub text: String,
     /// The lines above, with `context`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -196,7 +195,7 @@ impl Place {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ScipUpload {
-    /// Id.
+    /// Id of the upload.
     pub id: String,
     /// The commit that the indexer has read.
     pub commit: String,
@@ -206,7 +205,7 @@ pub struct ScipUpload {
     pub indexer: String,
     /// Number of files.
     pub files: u64,
-    /// Size of these files.
+    /// Total size of the indexed files, in bytes.
     pub text_bytes: u64,
     /// Size in the database.
     pub stored_bytes: u64,
@@ -228,9 +227,9 @@ impl From<Upload> for ScipUpload {
 pub struct ScipUploaded {
     /// The stored index.
     pub upload: ScipUpload,
-    /// Number of files that the commit lacks, that have another text there, or that are too large.
+    /// Number of files that were skipped: they are missing from the commit, differ from it, or are too large.
     pub skipped_files: u64,
-    /// The first ten of them.
+    /// Paths of the first ten skipped files.
     pub skipped_paths: Vec<String>,
 }
 

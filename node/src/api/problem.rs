@@ -6,7 +6,6 @@ use utoipa::ToSchema;
 use super::access::BrokenAudit;
 use super::search::{SearchResult, Skipped, Span};
 
-/// Media type of a problem document.
 pub const PROBLEM_TYPE: &str = "application/problem+json";
 
 /// An error, as an RFC 9457 problem document.
@@ -39,7 +38,7 @@ pub struct ProblemBody {
     /// What a search with `requireComplete` would have left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<Skipped>,
-    /// The best files for a question that is no valid exact query.
+    /// The best files for a question that is not a valid exact query.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub related: Vec<SearchResult>,
     /// The inconsistency that the verification of an audit log found.

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 
 use super::search::SearchResult;
 
-/// Turns a query into a question when it is put in front of it.
+/// Prefix that turns a query into a question.
 pub const QUESTION_PREFIX: &str = "patterntype:question ";
 /// Code of the alert that the search for related results has failed.
 pub const RELATED_FAILED: &str = "related-failed";

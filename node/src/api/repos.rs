@@ -1,4 +1,4 @@
-//! Repositories, their history and their files.
+//! Repositories, their events and their files.
 
 use aeterna_index::{OmitReason, OmittedChange, encoding};
 use aeterna_repo as repo;
@@ -36,15 +36,15 @@ pub struct ChangeRequest {
     pub branches: Option<Vec<String>>,
 }
 
-/// A repository.
+/// A repository and the state of its index.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Repository {
-    /// Identity.
+    /// Id of the repository, which never changes.
     pub id: String,
     /// `owner/name`.
     pub name: String,
-    /// Where it is fetched from, never with a password.
+    /// URL of the remote, without any password.
     pub url: String,
     /// Globs of the branches and tags to index; empty means the default branch.
     pub branches: Vec<String>,
@@ -60,7 +60,7 @@ pub struct Repository {
     /// Whether definitions can be searched yet: `pending` or `ready`. Text becomes searchable
     /// earlier.
     pub symbols: String,
-    /// Whether `author:` and `updated:` find every file yet: `pending` or `ready`.
+    /// Whether the data for `author:` and `updated:` is complete: `pending` or `ready`.
     pub last_changes: String,
     /// The shard that it belongs to.
     pub shard: u32,
@@ -75,7 +75,7 @@ pub struct Repository {
     pub last_error_code: Option<String>,
     /// When the next attempt starts.
     pub next_attempt_at: Option<String>,
-    /// Number of repositories before it in the queue.
+    /// Number of repositories ahead of this one in the queue.
     pub queue_position: Option<u32>,
     /// SPDX identifier of its licence, where one was detected.
     pub license: Option<String>,
@@ -93,7 +93,7 @@ pub struct Repository {
     pub public: bool,
     /// When it was added.
     pub created_at: String,
-    /// When it changed last.
+    /// When it was last changed.
     pub updated_at: String,
     /// When its last sync was indexed.
     pub indexed_at: Option<String>,
@@ -122,7 +122,6 @@ pub struct Archive {
 }
 
 impl Repository {
-    /// Converts a repository together with its archive.
     pub fn kept(repository: repo::Repository, keeping: Option<&repo::catalog::Keeping>) -> Self {
         let stage = keeping.map(|keeping| keeping.stage(repository.state));
         let mut shown = Self::from(repository);
@@ -142,7 +141,7 @@ impl Repository {
 /// A part of a repository, in a shard of its own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Part {
-    /// The shard.
+    /// Number of the shard that holds this part.
     pub shard: u32,
     /// State of the part, with the same values as `state` of a repository.
     pub state: String,
@@ -191,7 +190,7 @@ pub struct Revision {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RepositoryList {
-    /// The repositories.
+    /// The repositories on this page.
     pub repositories: Vec<Repository>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
@@ -200,7 +199,7 @@ pub struct RepositoryList {
 /// Events of a repository, newest first.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct EventList {
-    /// The events.
+    /// The newest events, up to `limit`.
     pub events: Vec<Event>,
 }
 
@@ -218,7 +217,7 @@ pub struct Event {
 /// Changes of a repository's state, newest first.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct TransitionList {
-    /// The changes.
+    /// The newest changes, up to `limit`.
     pub transitions: Vec<Transition>,
 }
 
@@ -231,7 +230,7 @@ pub struct Transition {
     pub from: String,
     /// The state after.
     pub to: String,
-    /// Who asked for it; null for the server itself.
+    /// The principal who caused the change; null for the server itself.
     pub principal: Option<String>,
     /// Reason for the change.
     pub reason: String,
@@ -253,14 +252,14 @@ impl From<repo::catalog::Transition> for Transition {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NotIndexedList {
-    /// The files.
+    /// The files on this page.
     pub files: Vec<NotIndexedFile>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
 }
 
 impl NotIndexedList {
-    /// Builds a page from a list that may have one file more than the page.
+    /// Builds a page. An extra file beyond `limit` indicates that another page follows.
     pub fn of(mut files: Vec<repo::NotIndexed>, limit: usize) -> Self {
         let more = files.len() > limit;
         files.truncate(limit);
@@ -312,7 +311,7 @@ impl NotIndexedFile {
 pub struct NotIndexedFile {
     /// Path from the repository's root.
     pub path: String,
-    /// The path's bytes, only where they are not UTF-8.
+    /// The path's bytes in base64, if they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path_base64: Option<String>,
     /// Reason code, for programs.
@@ -323,18 +322,18 @@ pub struct NotIndexedFile {
     pub revisions: Vec<String>,
 }
 
-/// A file.
+/// The content and metadata of a file at a revision.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct File {
     /// Path from the repository's root.
     pub path: String,
-    /// The path's bytes, only where they are not UTF-8.
+    /// The path's bytes in base64, if they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path_base64: Option<String>,
     /// Revision that was read.
     pub revision: String,
-    /// Commit that it is at.
+    /// Commit of that revision.
     pub commit: String,
     /// Git object id.
     pub object: String,
@@ -342,17 +341,17 @@ pub struct File {
     pub kind: String,
     /// Bytes of the content.
     pub size_bytes: u64,
-    /// The content; bytes that are no text are replaced by U+FFFD.
+    /// The content; undecodable bytes are replaced by U+FFFD.
     pub content: String,
-    /// The exact bytes, only where they are not UTF-8.
+    /// The exact bytes in base64, if they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content_base64: Option<String>,
-    /// The content's encoding, such as `windows-1252`, only where it was decoded.
+    /// The content's encoding, such as `windows-1252`, if it was decoded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encoding: Option<String>,
 }
 
-/// A folder.
+/// The listing of a folder at a revision.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Tree {
     /// Its entries, folders first, then by name.
@@ -367,14 +366,14 @@ pub struct TreeEntry {
     pub name: String,
     /// Path from the repository's root.
     pub path: String,
-    /// The path's bytes, only where they are not UTF-8.
+    /// The path's bytes in base64, if they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path_base64: Option<String>,
     /// `folder`, `file`, `executable`, `symlink` or `submodule`.
     pub kind: String,
     /// Git object id.
     pub object: String,
-    /// Bytes of a file or link whose object is there.
+    /// Size of a file or symbolic link in bytes; null if the server lacks its object.
     pub size_bytes: Option<u64>,
 }
 

@@ -16,10 +16,10 @@ pub struct CreateRequest {
     /// `owner/name`; taken from the URL when missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// Globs of the branches and tags to index, as for a repository that is added.
+    /// Globs of the branches and tags to index, as when adding a repository.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub branches: Vec<String>,
-    /// Why it is needed.
+    /// Why the repository is needed.
     pub reason: String,
 }
 
@@ -36,7 +36,7 @@ pub struct DecisionRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RepositoryRequest {
-    /// Identity.
+    /// Id of the request.
     pub id: String,
     /// Where the repository is fetched from, never with a password.
     pub url: String,
@@ -44,7 +44,7 @@ pub struct RepositoryRequest {
     pub name: Option<String>,
     /// Globs of the branches and tags to index; empty means the default branch.
     pub branches: Vec<String>,
-    /// Why it is needed.
+    /// Why the repository is needed.
     pub reason: String,
     /// `pending`, `approved`, `rejected` or `cancelled`.
     pub state: String,
@@ -60,7 +60,7 @@ pub struct RepositoryRequest {
     pub comment: Option<String>,
     /// Whether the repository was added, which follows the approval.
     pub added: bool,
-    /// Why the repository cannot be added. Another approval tries it again.
+    /// Why the repository cannot be added. Approving the request again retries.
     pub error: Option<String>,
     /// The added repository, if the caller may find it. Missing in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -92,7 +92,7 @@ impl From<catalog::RepositoryRequest> for RepositoryRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RequestList {
-    /// The requests.
+    /// The requests on this page.
     pub requests: Vec<RepositoryRequest>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,

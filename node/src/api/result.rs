@@ -98,7 +98,7 @@ fn write_place(found: &Match, into: &mut Vec<u8>) {
     }
 }
 
-/// Documents that exist only on a forge have no commit or branch, and a made-up path.
+/// Documents that exist only on a forge have no commit or branch, and a synthetic path.
 fn write_place_of_ticket(ticket: &Ticket, into: &mut Vec<u8>) {
     let name = match ticket.number {
         Some(number) => number.to_string(),

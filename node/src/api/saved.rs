@@ -39,7 +39,7 @@ pub struct SavedSummary {
     /// The shortest name that the caller can use: `name`, or else `@owner/name`.
     pub reference: String,
     pub description: String,
-    /// Only for its owner, and for others who may change it.
+    /// Present only for the item's owner, and for others who may change the item.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shared_with: Option<Sharing>,
     pub updated_at: String,
@@ -70,7 +70,7 @@ impl SavedSummary {
 pub struct RepositorySet {
     #[serde(flatten)]
     pub summary: SavedSummary,
-    /// Only for its owner, and for others who may change it. The query `type:repo set:NAME` lists
+    /// Present only for the set's owner, and for others who may change the set. The query `type:repo set:NAME` lists
     /// the members that the caller may find.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub definition: Option<SetDefinition>,

@@ -1,4 +1,4 @@
-//! A search and its answer.
+//! The parameters and the response of a search.
 
 use aeterna_index::search as engine;
 use serde::{Deserialize, Serialize};
@@ -7,12 +7,12 @@ use utoipa::{IntoParams, ToSchema};
 use super::changes::{Change, MatchedHunk};
 use super::question::SearchMode;
 
-/// A search.
+/// The query and options of a search.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct SearchParameters {
-    /// The query.
+    /// The query, with its qualifiers.
     pub q: String,
     /// Number of results per page; `count:` in the query overrides it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -36,7 +36,7 @@ pub struct SearchParameters {
     /// Answer 503 rather than leave out anything that may match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub require_complete: Option<bool>,
-    /// Return content; default true. Without it, counts and paths alone.
+    /// Whether to return content; default true. If false, results have only counts and paths.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chunks: Option<bool>,
     /// `auto` (the default) adds `related` if plain words match few files, `exact` never does, and
@@ -83,7 +83,7 @@ pub struct SearchAnswer {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Corrected {
-    /// The query.
+    /// The corrected query.
     pub query: String,
     /// Its first results, best first.
     pub results: Vec<SearchResult>,
@@ -146,11 +146,11 @@ pub struct ForgePage {
     /// When it was made, for `issue` and `pr`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created_at: Option<String>,
-    /// When it changed last, a comment included; empty for `user` and `org`.
+    /// Time of the last change or comment; empty for `user` and `org`.
     pub updated_at: String,
 }
 
-/// One result.
+/// A matching document, definition, repository or commit.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SearchResult {
@@ -168,7 +168,7 @@ pub struct SearchResult {
     /// Path from the repository's root; bytes that are not UTF-8 are replaced by U+FFFD. Documents
     /// that exist only on a forge have paths such as `issues/7`, `pulls/8` or `wiki/Home`.
     pub path: String,
-    /// The path's bytes, only where they are not UTF-8.
+    /// The path's bytes in base64, if they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path_base64: Option<String>,
     /// Matched byte ranges of the path.
@@ -182,7 +182,7 @@ pub struct SearchResult {
     pub indexed_at: String,
     /// Content around the matches.
     pub chunks: Vec<Chunk>,
-    /// Whether the content has more matches than `chunks` have ranges.
+    /// Whether the content has further matches that `chunks` omit.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ranges_cut: bool,
     /// Matches in the whole content, returned or not; for `path`, those in the path.
@@ -210,29 +210,29 @@ pub struct SearchResult {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Chunk {
-    /// The lines with their line ends; bytes that are no text are replaced by U+FFFD.
+    /// The lines with their line endings; undecodable bytes are replaced by U+FFFD.
     pub content: String,
-    /// The file's exact bytes, only where they are not UTF-8.
+    /// The file's exact bytes in base64, if they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content_base64: Option<String>,
-    /// The file's encoding, such as `windows-1252`, only where `content` was decoded from it.
+    /// The file's encoding, such as `windows-1252`, if `content` was decoded from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encoding: Option<String>,
     /// Position of the start of `content`.
     pub start: Position,
-    /// Matches in it, ascending.
+    /// Matches in `content`, ascending.
     pub ranges: Vec<Range>,
-    /// Definitions whose names are matched in it.
+    /// Definitions whose names match in `content`.
     pub symbols: Vec<Symbol>,
     /// Whether a long line was cut around its match.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cut: bool,
 }
 
-/// A place in a document.
+/// A position in a document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Position {
-    /// 0-based byte in the document; authoritative.
+    /// 0-based byte offset in the document. It takes precedence over `line` and `column`.
     pub offset: u64,
     /// 1-based line.
     pub line: u32,
@@ -263,7 +263,7 @@ pub struct Span {
 pub struct Symbol {
     /// Name as written.
     pub name: String,
-    /// Such as `function`.
+    /// Kind of the definition, such as `function`.
     pub kind: String,
     /// Enclosing symbol, such as the type of a method.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -288,10 +288,10 @@ pub struct Stats {
     pub shards: Shards,
 }
 
-/// A count.
+/// A count that is exact or a lower bound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Count {
-    /// The number.
+    /// The count, or its lower bound.
     pub value: u64,
     /// Whether the count is exact (`eq`) or a lower bound (`gte`).
     pub relation: Relation,
@@ -318,29 +318,29 @@ pub struct Shards {
     pub failed: u64,
 }
 
-/// Something that was left out.
+/// A part of the index that the search did not cover.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Skipped {
-    /// Why, for programs: `shardRestoring`, `shardUnavailable`, `shardTimeout`, `matchLimit`,
-    /// `revisionNotIndexed`, `fileNotIndexed`, `indexStale` or `repositoryNotIndexed`.
+    /// Reason code: `shardRestoring`, `shardUnavailable`, `shardTimeout`, `matchLimit`, `revisionNotIndexed`,
+    /// `fileNotIndexed`, `indexStale` or `repositoryNotIndexed`.
     pub reason: String,
-    /// Why, for a person.
+    /// Human-readable reason.
     pub message: String,
     /// Names of the affected items; at most ten.
     pub items: Vec<String>,
 }
 
-/// Advice on the query that does not stop it.
+/// A warning or hint about the query. The search still runs.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Alert {
     /// Stable code, for programs.
     pub code: String,
-    /// A sentence for a person.
+    /// Human-readable message.
     pub message: String,
-    /// A query that may be what was meant.
+    /// A suggested replacement for the query.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rewrite: Option<String>,
-    /// The bytes of the query that it is about.
+    /// The byte range of the query that the alert refers to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<Span>,
 }
@@ -354,13 +354,12 @@ pub struct Facets {
     pub repository: Vec<FacetValue>,
     /// By the author of the last change, `Name <address>`, if it is known.
     pub author: Vec<FacetValue>,
-    /// By the month in which they were changed last, such as `2026-11`, newest first, as far as that
-    /// is known.
+    /// By month of the last change, if it is known, such as `2026-11`; newest first.
     pub updated: Vec<FacetValue>,
     /// By topic of their repositories.
     #[serde(default)]
     pub topic: Vec<FacetValue>,
-    /// By kind, in the words of `type:`; only for `type:any`.
+    /// By kind of document, named as in `type:`; only for `type:any`.
     #[serde(rename = "type", default, skip_serializing_if = "Vec::is_empty")]
     pub kind: Vec<FacetValue>,
     /// Whether the counts are exact or lower bounds.
@@ -370,9 +369,9 @@ pub struct Facets {
 /// A value of a facet.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct FacetValue {
-    /// The value.
+    /// A value of the attribute, such as `Rust`.
     pub value: String,
-    /// Documents that have it.
+    /// Number of matching documents with this value.
     pub count: u64,
 }
 
@@ -404,7 +403,7 @@ pub struct Explain {
 pub struct Step {
     /// Name of the step.
     pub step: String,
-    /// Milliseconds.
+    /// Duration of the step, in milliseconds.
     pub duration_ms: f64,
 }
 

@@ -1,4 +1,4 @@
-//! The shapes of Sourcegraph's search API, so that its clients work. Lines and columns begin at 0, and columns count
+//! Response types of Sourcegraph's search API, for its clients. Lines and columns begin at 0, and columns count
 //! characters.
 
 mod commits;
@@ -16,10 +16,10 @@ use super::search::{Chunk, Position, Range, ResultType, SearchResult, Span, Symb
 pub enum Found {
     /// A file with matches in its content.
     Content {
-        /// The file.
+        /// The file's repository, path and commit.
         #[serde(flatten)]
         file: FoundFile,
-        /// Lines with matches, where `cm` asks for chunks.
+        /// Lines with matches, if `cm` requests chunks.
         #[serde(rename = "chunkMatches", skip_serializing_if = "Option::is_none")]
         chunks: Option<Vec<FoundChunk>>,
         /// Lines with matches, unless `cm` asks for chunks.
@@ -28,32 +28,32 @@ pub enum Found {
     },
     /// A file whose path matches.
     Path {
-        /// The file.
+        /// The file's repository, path and commit.
         #[serde(flatten)]
         file: FoundFile,
     },
     /// A file with definitions that match.
     Symbol {
-        /// The file.
+        /// The file's repository, path and commit.
         #[serde(flatten)]
         file: FoundFile,
-        /// The definitions.
+        /// The matching definitions.
         symbols: Vec<FoundSymbol>,
     },
     /// A commit, for `type:diff` and `type:commit`.
     Commit {
-        /// The commit.
+        /// The commit and its matches.
         #[serde(flatten)]
         commit: FoundCommit,
     },
     /// A repository.
     Repo {
-        /// Its name.
+        /// Name of the repository.
         repository: String,
     },
 }
 
-/// A file.
+/// The location of a matching file.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FoundFile {
@@ -84,23 +84,23 @@ pub struct FoundChunk {
 pub struct FoundLine {
     /// The line, without its end.
     pub line: String,
-    /// Its number.
+    /// 0-based line number.
     pub line_number: u32,
     /// First character and number of characters of each match.
     pub offset_and_lengths: Vec<[u32; 2]>,
 }
 
-/// A match.
+/// The start and end of a match.
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
 pub struct FoundRange {
     start: Location,
     end: Location,
 }
 
-/// A place in a file.
+/// A position in a file.
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
 pub struct Location {
-    /// Bytes before it.
+    /// 0-based byte offset in the file.
     offset: u64,
     line: u32,
     column: u32,
@@ -114,9 +114,9 @@ pub struct FoundSymbol {
     url: String,
     name: String,
     container_name: String,
-    /// Such as `FUNCTION`.
+    /// Kind of the definition, such as `FUNCTION`.
     kind: String,
-    /// Its line.
+    /// Line of the definition.
     line: u32,
 }
 
@@ -287,7 +287,7 @@ pub fn lines_of(chunk: &Chunk) -> Vec<FoundLine> {
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Progress {
-    /// Whether this is the last one.
+    /// Whether this is the final progress event.
     pub done: bool,
     /// Repositories with results.
     pub repositories_count: u64,
@@ -337,11 +337,11 @@ impl Alert {
 pub struct Filter {
     /// The qualifier to add to the query.
     pub value: String,
-    /// Its value alone.
+    /// The qualifier's value, for display.
     pub label: String,
-    /// Results that it keeps.
+    /// Number of results that match the filter.
     pub count: u64,
-    /// Whether there may be more.
+    /// Whether `count` is only a lower bound.
     pub limit_hit: bool,
     /// `repo` or `lang`.
     pub kind: &'static str,

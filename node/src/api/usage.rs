@@ -10,7 +10,7 @@ use super::time_of;
 /// Usage of a tenant's repositories in recent days.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Usage {
-    /// All repositories together, or the one that was asked for, by day, newest first. Days without use are left out.
+    /// Daily totals of all repositories, or of the requested one, newest first. Days without use are omitted.
     pub days: Vec<DayUsage>,
     /// Repositories that were used, the most searched first; at most 1,000.
     pub repositories: Vec<RepositoryUsage>,
@@ -21,7 +21,7 @@ pub struct Usage {
 pub struct DayUsage {
     /// The day in UTC, such as `2026-12-21`.
     pub day: String,
-    /// Searches; of one repository, those that found something in it.
+    /// Number of searches. For a single repository, only searches with a result in it count.
     pub searches: u64,
     /// Files that were read.
     pub reads: u64,
@@ -31,7 +31,7 @@ pub struct DayUsage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RepositoryUsage {
-    /// Its id.
+    /// Id of the repository.
     pub id: String,
     /// Its name; null once it was removed.
     pub name: Option<String>,

@@ -1,6 +1,5 @@
-//! The shapes of Zoekt's JSON API (`POST /api/search`, `POST /api/list`), so that its clients work: names and
-//! meanings are those of `api.go` and `internal/json` in sourcegraph/zoekt. Go writes bytes as
-//! base64 and durations as nanoseconds.
+//! Types of Zoekt's JSON API (`POST /api/search`, `POST /api/list`), for its clients. Names and meanings follow
+//! `api.go` and `internal/json` in sourcegraph/zoekt. Go writes bytes as base64 and durations as nanoseconds.
 
 mod chunk;
 mod list;
@@ -28,15 +27,15 @@ use self::templates::{Templates, templates};
 use super::bytes_of;
 use super::search::{Alert, Chunk, Position, Range, SearchResult, Skipped, Span, Symbol};
 
-/// The answer.
+/// The response of `/api/search`.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektReply {
-    /// The result.
+    /// Matching files and statistics.
     pub result: ZoektResult,
 }
 
-/// An error.
+/// The body of an error response.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektError {
@@ -169,7 +168,7 @@ pub struct ZoektChunk {
     best_line_match: u64,
 }
 
-/// A match.
+/// The start and end of a match.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektRange {
@@ -177,7 +176,7 @@ pub struct ZoektRange {
     end: ZoektLocation,
 }
 
-/// A place in a file.
+/// A position in a file.
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektLocation {
@@ -218,12 +217,12 @@ impl ZoektReply {
             result.file_count = counts.documents.value;
             result.files_considered = explain.candidates;
             result.files_loaded = explain.verified;
-            // A file that its name or a qualifier alone selects counts as a match.
+            // A file that is selected only by its name or by a qualifier counts as one match.
             result.match_count = counts.matches.value.max(counts.documents.value);
             let is_cut = response.next.is_some()
                 || response.skipped.iter().any(|one| one.reason == engine::SkipReason::MatchLimit);
             if is_cut {
-                // Clients learn that there is more from a count above that of the matches returned.
+                // Clients detect truncation by a count that exceeds the number of returned matches.
                 result.match_count = result.match_count.max(returned.matches as u64 + 1);
             }
             if counts.documents.relation == engine::Relation::GreaterOrEqual {
@@ -269,7 +268,7 @@ impl ZoektResult {
             RepositoryNotIndexed | RevisionNotIndexed | IndexStale => self.crashes += 1,
             ShardTimeout => self.shards_skipped += items,
             MatchLimit => self.files_skipped = self.files_skipped.max(1),
-            // Zoekt does not count those either.
+            // Zoekt does not report unindexed files either.
             FileNotIndexed => {}
         }
     }
@@ -333,7 +332,7 @@ fn file(found: SearchResult, chunks: bool, context: usize) -> ZoektFile {
     file
 }
 
-/// An object id's bytes.
+/// Decodes a hexadecimal object id.
 fn checksum(id: &str) -> Option<Base64> {
     let bytes: Option<Vec<u8>> = (0..id.len() / 2)
         .map(|at| u8::from_str_radix(id.get(at * 2..at * 2 + 2)?, 16).ok())
@@ -513,7 +512,7 @@ mod tests {
     fn chunks_are_shortened_with_their_matches() {
         let ranges = [(0, 1), (2, 2), (4, 3)]
             .map(|(at, line)| (position(at, line, 1), position(at + 1, line, 2)));
-        // Two lines of context join them.
+        // The matches are close enough that their context lines overlap, so they form one chunk.
         let mut chunks = chunks_of(&chunk_of("a\nb\nc\nd\n", position(0, 1, 1), &ranges), 1);
         assert_eq!(chunks.len(), 1);
         let mut chunk = chunks.remove(0);

@@ -1,4 +1,4 @@
-//! Sourcegraph's shapes for results of `type:diff` and `type:commit`.
+//! Sourcegraph's response types for results of `type:diff` and `type:commit`.
 
 use std::fmt::Write;
 

@@ -29,7 +29,7 @@ pub(super) fn chunks_of(chunk: &Chunk, context: usize) -> Vec<ZoektChunk> {
     others
 }
 
-/// The lines of a chunk with their matches.
+/// Converts a chunk without splitting it.
 fn whole(chunk: &Chunk) -> ZoektChunk {
     let symbols: Vec<_> = chunk.ranges.iter().map(|range| symbol_at(chunk, range)).collect();
     ZoektChunk {
@@ -44,7 +44,7 @@ fn whole(chunk: &Chunk) -> ZoektChunk {
     }
 }
 
-/// A name, with what matches in it.
+/// Builds the chunk for matches in a file's name.
 pub(super) fn name_chunk(path: Vec<u8>, ranges: &[Span]) -> ZoektChunk {
     let at = |offset: u64| ZoektLocation {
         byte_offset: offset,
@@ -69,7 +69,7 @@ pub(super) fn name_chunk(path: Vec<u8>, ranges: &[Span]) -> ZoektChunk {
 }
 
 impl ZoektChunk {
-    /// Splits off the matches from `at` on, with their lines, which begin at `start`.
+    /// Splits off the matches from index `at` on into a new chunk, whose content begins at byte `start`.
     fn split_off(&mut self, at: usize, line: u64, start: usize) -> Self {
         let ranges = self.ranges.split_off(at);
         let symbols = self.symbol_info.as_mut().map(|symbols| symbols.split_off(at));

@@ -28,12 +28,12 @@ pub struct ZoektListRequest {
     /// The query, in Zoekt's language; every repository when it is empty.
     #[serde(alias = "q")]
     pub q: String,
-    /// Options.
+    /// Selects the format of the response.
     #[serde(alias = "opts")]
     pub opts: ZoektListOptions,
 }
 
-/// Options of a list.
+/// Options of `/api/list`.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ZoektListOptions {
@@ -53,20 +53,20 @@ impl ZoektListOptions {
     }
 }
 
-/// The answer.
+/// The response of `/api/list`.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektListReply {
-    /// The repositories.
+    /// The matching repositories and their totals.
     pub list: ZoektList,
 }
 
-/// Repositories, in one of two shapes.
+/// Repositories, as a list or as a map.
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektList {
     repos: Vec<ZoektListed>,
-    /// By `ID`.
+    /// The repositories, keyed by their `ID`.
     repos_map: BTreeMap<String, ZoektMinimal>,
     /// Not 0 when repositories may be missing.
     crashes: u64,
@@ -96,7 +96,7 @@ pub struct ZoektMinimal {
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektBranch {
     name: String,
-    /// Its commit.
+    /// Commit id of the branch or tag.
     version: String,
 }
 
@@ -161,7 +161,7 @@ pub struct ZoektRepoStats {
 }
 
 impl ZoektListReply {
-    /// Repositories in Zoekt's shape. Those that are not indexed yet are left out.
+    /// Converts repositories to Zoekt's format, omitting any that are not indexed yet.
     pub fn new(repositories: Vec<Repository>, as_map: bool, crashes: u64) -> Self {
         let mut list = ZoektList { crashes, ..ZoektList::default() };
         for repository in repositories {

@@ -1,4 +1,4 @@
-//! The same answers as messages of Zoekt's gRPC service.
+//! Converts the responses of the JSON API to messages of Zoekt's gRPC service.
 
 use aeterna_proto::zoekt as proto;
 

@@ -1,4 +1,4 @@
-//! Numbers in place of ids, as Zoekt's API has them.
+//! Numeric repository ids, which Zoekt's API uses instead of UUIDs.
 
 use uuid::Uuid;
 

@@ -15,7 +15,7 @@ pub struct ZoektRequest {
     /// Only repositories with these ids, which are the `RepositoryID` of results.
     #[serde(rename = "RepoIDs", alias = "repoids")]
     pub repo_ids: Option<Vec<u64>>,
-    /// Options.
+    /// Limits and output format of the search.
     #[serde(alias = "opts")]
     pub opts: ZoektOptions,
 }
@@ -51,7 +51,7 @@ pub struct ZoektOptions {
     /// Lines of context.
     #[serde(alias = "numcontextlines")]
     pub num_context_lines: i64,
-    /// Chunks instead of lines.
+    /// Return matches in chunks instead of line by line.
     #[serde(alias = "chunkmatches")]
     pub chunk_matches: bool,
 }

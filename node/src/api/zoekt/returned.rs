@@ -7,12 +7,12 @@ use crate::api::bytes_of;
 use crate::api::repos::File;
 use crate::api::search::SearchResult;
 
-/// Makes the files of an answer, and counts their matches against the limits.
+/// Converts results to Zoekt's files, and counts their matches against the request's limits.
 pub struct Returned {
     pub(super) options: ZoektOptions,
-    /// Matches so far.
+    /// Number of matches returned so far.
     pub(super) matches: usize,
-    /// Matches so far, by repository.
+    /// Number of matches returned so far, by repository.
     of_repositories: HashMap<String, usize>,
 }
 

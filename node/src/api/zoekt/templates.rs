@@ -1,13 +1,12 @@
-//! Pages of forges, as templates that Zoekt's clients fill in.
+//! URL templates for pages on forges, which Zoekt's clients fill in.
 
 use url::Url;
 
-/// Templates for the pages of a repository.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Templates {
-    /// A file at a commit.
+    /// URL template for a file at a commit.
     pub file: String,
-    /// A commit.
+    /// URL template for a commit.
     pub commit: String,
     /// The fragment for a line, appended to the URL of its file.
     pub line: String,
