@@ -170,7 +170,7 @@ fn requirement(method: &Method, route: &str) -> Option<Requirement> {
 #[derive(Clone, Debug)]
 pub struct SignedIn(pub Arc<Caller>);
 
-/// Marks a request that is a step of another one, which the caller's limits have counted.
+/// Marks an internal sub-request, which does not count against the caller's limits because its parent already did.
 #[derive(Clone, Copy, Debug)]
 pub struct Uncounted;
 
@@ -218,7 +218,7 @@ impl Authorized {
         object: &Object,
     ) -> Result<(), Problem> {
         let is_allowed = access.allows(&self.caller, action, resource);
-        // Reading is recorded only if it is refused.
+        // Reads are recorded only if they are refused.
         if !is_allowed || !self.is_recorded.swap(true, Ordering::Relaxed) {
             self.record(access, action, object, is_allowed).await?;
         }

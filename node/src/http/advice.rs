@@ -1,5 +1,5 @@
-//! Help for searches without results: results of the query as other tools would interpret it, and
-//! the qualifiers that match nothing.
+//! Advice for searches without results: the results of the query as other search tools would interpret it, and alerts
+//! about qualifiers that match nothing.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -189,7 +189,7 @@ fn without_revision(written: &str) -> &str {
     written.split_once('@').filter(|_| is_plain).map_or(written, |(name, _)| name)
 }
 
-/// Returns whether nothing that could match was left out.
+/// Returns whether the search covered everything that could match.
 fn is_certain(response: &SearchResponse) -> bool {
     let is_no_loss =
         |reason| matches!(reason, SkipReason::FileNotIndexed | SkipReason::RevisionNotIndexed);

@@ -90,7 +90,7 @@ pub async fn remove(
 pub async fn data(JsonBody(entities): JsonBody<Value>) -> Result<StatusCode, Problem> {
     let is_empty = match &entities {
         Value::Array(list) => list.is_empty(),
-        // OPAL servers without a data source send this.
+        // An OPAL server without a data source sends an empty object.
         Value::Object(fields) => fields.is_empty(),
         Value::Null => true,
         _ => false,

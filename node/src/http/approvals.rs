@@ -18,8 +18,8 @@ const MAX_AT_ONCE: u32 = 100;
 /// Maximum difference between the clocks of two nodes.
 const MAX_SKEW: Duration = Duration::from_secs(10);
 
-/// Adds the repository of an approved request on this node; a new one gets `id`. An existing
-/// repository with the same URL fulfils the request only if `may_find` allows it.
+/// Adds the repository of an approved request on this node; a new repository gets `id`. An existing repository with the
+/// same URL fulfils the request only if `may_find` allows it.
 ///
 /// Permanent errors are stored in the request.
 pub async fn add(

@@ -64,8 +64,7 @@ impl<T> Sender<T> {
     }
 
     pub fn try_send(&self, part: T) {
-        // If the channel is full, the part is dropped. Callers send only parts that are
-        // dispensable.
+        // The part is dropped if the channel is full, so callers use this only for optional parts.
         let _ = self.parts.try_send(part);
     }
 }
@@ -103,7 +102,7 @@ impl<T> Receiver<T> {
             Some(first) => Ok(self.stream(std::iter::once(first), search)),
             None => {
                 search.finish().await?;
-                // A successful search always sends at least its end.
+                // A successful search always sends at least one part.
                 Err(Problem::internal())
             }
         }

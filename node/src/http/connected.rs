@@ -19,7 +19,7 @@ const MAX_ERRORS: u32 = 100;
 pub struct Connected(Source);
 
 enum Source {
-    /// The caller may find all of them.
+    /// The caller may find all repositories of the connection.
     Whole(ConnectedCounts),
     Found(Vec<ConnectedStatus>),
 }

@@ -14,8 +14,8 @@ const READ_AT_ONCE: usize = 4;
 /// No further file is read once a response has this many bytes of files.
 const MAX_BYTES: u64 = 64 << 20;
 
-/// Reads the file of each result on behalf of the caller; repositories and commits have none. `bytes`
-/// counts what was read for the same response.
+/// Reads the file of each result on behalf of the caller; results for repositories and commits have no file. `bytes` is
+/// the running total for the response.
 pub async fn contents(
     api: &InProcess,
     results: &[SearchResult],

@@ -168,7 +168,7 @@ fn location_of(source: SecretSource) -> Result<SecretLocation, Problem> {
     }
 }
 
-/// Explains why ssh cannot use a key file.
+/// Returns the reason if the text is a key file that ssh cannot use, such as a public key.
 fn no_secret(text: &str) -> Option<&'static str> {
     let mut words = text.split_whitespace();
     let is_algorithm =

@@ -36,7 +36,7 @@ struct Unsent(VecDeque<Piece>);
 
 enum Piece {
     Written(Vec<u8>),
-    /// A text to be escaped, and the offset of its unsent rest.
+    /// A text to escape, and the offset up to which it has been sent.
     Text(String, usize),
 }
 

@@ -37,7 +37,7 @@ use crate::telemetry::traces;
 pub const MAX_FORWARDED: usize = 64 << 20;
 /// Size of each part of a streamed response.
 const PART_BYTES: usize = 256 << 10;
-/// A smaller response is buffered, so that it has a length and fails as a whole.
+/// Responses below this size are buffered, so that they have a `Content-Length` and cannot fail halfway.
 const HELD_BYTES: usize = 1 << 20;
 /// Capacity of the channel to the client.
 const PARTS_AHEAD: usize = 16;
@@ -67,8 +67,8 @@ pub struct Forwarded(pub Arc<Caller>);
 #[derive(Clone, Copy, Debug)]
 pub struct NewId(pub RepositoryId);
 
-/// Forwards the addition of a repository to the owner of its shard. The id is chosen so that the
-/// shard is one that is served.
+/// Forwards the addition of a repository to the owner of its shard. The id is chosen so that it maps to a shard that is
+/// being served.
 pub async fn add_at_owner(
     State(state): State<Arc<AppState>>,
     by: Authorized,
@@ -108,7 +108,7 @@ pub async fn to_owner(
         Ok(repository) => repository,
         Err(problem) => return problem.into_response(),
     };
-    // Only nodes use the further parts of a repository.
+    // The further parts of a split repository are internal, and clients cannot address them.
     if repository.is_further_part() {
         // Respond as for an unknown id.
         let what = what.chars().take(200).collect();
@@ -180,8 +180,8 @@ pub async fn forward(
         };
         match call(state, cluster, (&node, &address), message, started).await {
             Ok(answer) => return Ok(answer),
-            // The node has done nothing: its shard map has another version, or it has not opened
-            // the shard yet.
+            // Retrying is safe, because the node rejected the request: its shard map has another version, or it has not
+            // opened the shard yet.
             Err(status)
                 if status.code() == Code::FailedPrecondition
                     && (tries == 0 || started.elapsed() < retry_for) =>
@@ -277,7 +277,7 @@ async fn received(mut parts: Messages, patience: Duration) -> Result<Body, Statu
     Ok(Body::from_stream(parts))
 }
 
-/// Forwards parts as they arrive, and an empty one after the last.
+/// Forwards parts as they arrive, and an empty part to mark the end.
 async fn pass_on(
     first: Bytes,
     mut parts: Messages,

@@ -54,7 +54,8 @@ fn check(
         ));
     }
     let harmless = matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
-    // Browsers send both headers or neither. Programs such as Node.js send only the mode.
+    // Browsers send both `Sec-Fetch-Mode` and `Sec-Fetch-Site`, or neither. Programs such as Node.js send only the
+    // mode.
     let is_program = headers.contains_key(FETCH_MODE) && !headers.contains_key(FETCH_SITE);
     if !harmless && !is_program && is_cross_site(header(FETCH_SITE), header(header::ORIGIN), host) {
         return Err(Problem::new(
@@ -73,8 +74,8 @@ fn is_ours(host: &str, listen: IpAddr) -> bool {
         || name.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback() || ip == listen)
 }
 
-/// Browsers set at least one of both headers with every request that is not a plain navigation;
-/// other clients set neither.
+/// Browsers send `Sec-Fetch-Site` or `Origin` with every request that is not a plain navigation; other clients send
+/// neither.
 fn is_cross_site(fetch_site: Option<&str>, origin: Option<&str>, host: &str) -> bool {
     match (fetch_site, origin) {
         (Some(site), _) => !matches!(site, "same-origin" | "none"),

@@ -31,7 +31,7 @@ pub struct Alive {
     node: String,
     /// Version of the program.
     version: &'static str,
-    /// Seconds since it started.
+    /// Seconds since the node started.
     uptime_seconds: u64,
 }
 
@@ -62,7 +62,7 @@ pub struct Ready {
     /// Why indexing is paused, such as for a full disk; searches go on.
     #[serde(skip_serializing_if = "Option::is_none")]
     indexing_paused: Option<String>,
-    /// Present while a cluster node has seen no other node: the shard map that its searches use.
+    /// Present while a cluster node has not seen any other node: describes the shard map that its searches use.
     #[serde(skip_serializing_if = "Option::is_none")]
     alone: Option<String>,
 }
@@ -152,8 +152,8 @@ pub(super) fn openmetrics(text: String) -> Response {
 
 pub(super) async fn measure(state: &AppState) -> Result<String, Problem> {
     let health = state.manager.health().await;
-    // All other metrics are available without the catalog, and matter most during its outage.
-    // `health` has already waited for it once.
+    // Skip the catalog if it is down: `health` has already waited for it once, and the other metrics matter most during
+    // such an outage.
     let (by_state, readers) = match health.catalog {
         true => {
             let readers = state.manager.catalog().readers_version().await;

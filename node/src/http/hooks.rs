@@ -50,8 +50,8 @@ struct Received {
 }
 
 impl MessageBudget {
-    /// Receives a body. The budget is charged as bytes arrive, so announcing a large body blocks
-    /// nobody.
+    /// Receives a body. The budget is charged as bytes arrive, so a large `Content-Length` alone cannot block other
+    /// senders.
     async fn receive(&self, body: Body, is_form: bool) -> Result<Received, Problem> {
         // The allocation uses no memory until data is written to it.
         let expected = body.size_hint().exact().and_then(|bytes| usize::try_from(bytes).ok());
@@ -169,7 +169,7 @@ fn read(
     Ok((message, Some(digest)))
 }
 
-/// Returns whether this request is to handle a message. Waits while another request handles it.
+/// Returns whether this request should handle the message. Waits while another request is handling the same message.
 async fn reserve(state: &AppState, delivery: &str, since: Instant) -> Result<bool, Problem> {
     loop {
         let begun = state.manager.catalog().begin_delivery(delivery, LEASE).await;

@@ -97,7 +97,7 @@ impl InProcess {
             Problem::unavailable("answer-broken-off", "the answer was broken off; try again")
         })?;
         if is_problem {
-            // The shard's owner has sent this response, so it lacks the extension.
+            // The response was forwarded from the shard's owner, so it has no `Problem` extension.
             let body = serde_json::from_slice::<ProblemBody>(&body).map_err(|error| {
                 tracing::error!(%error, "a problem document of the API cannot be read");
                 Problem::internal()

@@ -31,8 +31,7 @@ const EXTRA_CONNECTIONS: usize = 32;
 /// Pause after `accept` fails, as it does when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Time for responses in progress during a forced shutdown, such as the one to the shutdown
-/// request.
+/// Time for responses in progress during a forced shutdown, including the response to the shutdown request.
 const RESPONSE_GRACE: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Copy, Debug)]
@@ -120,7 +119,7 @@ impl Server {
             let Some(tls) = &self.tls else { return self.answer(stream, client, watcher).await };
             let stream = tokio::select! {
                 accepted = tls.accept(stream, is_extra) => accepted?,
-                // The server would not accept a request after the handshake.
+                // The server is draining, so it would not accept a request after the handshake.
                 () = self.drained.cancelled() => return Ok(()),
             };
             self.answer(stream, client, watcher).await

@@ -28,7 +28,7 @@ use crate::api::access::{Credential, LoginPoll, LoginSession, LoginStarted};
 use crate::api::problem::ProblemBody;
 use crate::api::{json, time_of};
 
-/// How long a repeated request gets the same renewal.
+/// How long repeated renewal requests receive the same credential.
 const REMEMBERED: Duration = Duration::from_secs(60);
 
 fn provider(state: &AppState) -> Result<&Provider, Problem> {
@@ -154,7 +154,7 @@ struct Renewal {
 }
 
 impl Renewals {
-    /// Renews a session once, and returns the same credential to all who ask.
+    /// Renews a session once, and returns the same credential to all concurrent callers.
     async fn get<F: Future<Output = Result<Credential, Problem>>>(
         &self,
         session: &LoginSession,

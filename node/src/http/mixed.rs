@@ -67,7 +67,7 @@ impl Output for Buffer<'_> {
 
 impl Cursor {
     fn encode(&self) -> String {
-        // It is made of texts and numbers alone: writing it as JSON cannot fail.
+        // Serialisation cannot fail: the cursor has only strings and numbers.
         format!("{START}{}", URL_SAFE_NO_PAD.encode(serde_json::to_vec(self).unwrap_or_default()))
     }
 
@@ -112,7 +112,7 @@ pub fn search(
         let shares = shares(&kinds, turn, wanted);
         let mut taken = 0;
         for (kind, share) in kinds.iter_mut().zip(&shares) {
-            // On the first page, kinds are searched even without a share, for their counts.
+            // On the first page, a kind that contributes no results is still searched for its counts.
             let is_counted = is_first && (kind.next != Position::End || request.facets);
             if *share == 0 && !is_counted {
                 continue;
@@ -209,7 +209,7 @@ fn merge(responses: Vec<SearchResponse>, elapsed: Duration) -> SearchResponse {
     response
 }
 
-/// Distributes the wanted results over the kinds. The kind with the fewest results gets the next.
+/// Distributes the wanted results over the kinds. Each next result goes to the kind that has the fewest so far.
 fn shares(kinds: &[KindSearch], turn: usize, wanted: usize) -> Vec<usize> {
     let mut shares = vec![0; kinds.len()];
     for _ in 0..wanted {

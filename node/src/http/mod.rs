@@ -101,9 +101,9 @@ pub struct AppState {
     pub searches: Arc<Semaphore>,
     /// One permit for each search, or part of one, that may wait for a slot.
     pub waiting: Semaphore,
-    /// One permit for each part of another node's search that may run.
+    /// One permit for each search that this node may run for another node.
     pub parts: Arc<Semaphore>,
-    /// One permit for each repository operation that may be forwarded from here or to here.
+    /// One permit for each repository operation that may be forwarded from or to this node.
     pub forwards: Arc<Semaphore>,
     /// One permit for each file history that may be read.
     pub histories: Semaphore,
@@ -272,7 +272,7 @@ fn described(state: &Arc<AppState>) -> OpenApiRouter<Arc<AppState>> {
         .routes(routes!(openapi::describe))
 }
 
-/// Returns the API together with the pages, which get the API's routes to call them in process.
+/// Returns the routes of the API and of the pages. The pages receive the API's routes, to call them in process.
 pub fn router(
     state: Arc<AppState>,
     pages: impl FnOnce(Router<Arc<AppState>>) -> Router<Arc<AppState>>,
@@ -379,7 +379,7 @@ mod tests {
         state.manager.shutdown().await;
     }
 
-    /// Client generators name a method after each id.
+    /// Client generators use operation ids as method names.
     #[tokio::test(flavor = "multi_thread")]
     async fn operation_ids_are_unique() {
         let data = tempfile::tempdir().unwrap();

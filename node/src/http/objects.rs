@@ -177,7 +177,6 @@ pub async fn object(
     }
 }
 
-/// Describes a repository that is to be added.
 async fn repository(state: &AppState, caller: &Caller, url: &str, name: Option<String>) -> Object {
     let new = NewUrl { url: url.to_owned(), name: None, branches: Vec::new() };
     match state.manager.for_caller(caller).check(&new).await {
@@ -194,12 +193,11 @@ async fn repository(state: &AppState, caller: &Caller, url: &str, name: Option<S
     }
 }
 
-/// Describes an API token for the audit log.
 pub fn of_token(record: &TokenRecord) -> Object {
     token(Some(record.id), (&record.tenant, &record.principal), &record.roles)
 }
 
-/// Describes the API token with this id, or one whose creation was refused.
+/// Describes the API token with this id, or a token whose creation was refused.
 pub fn token(
     id: Option<Uuid>,
     (tenant, principal): (&str, &str),

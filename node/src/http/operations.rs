@@ -18,7 +18,7 @@ use super::problem::Problem;
 use super::{AppState, context, health, starting};
 use crate::starting::Starting;
 
-/// The only metrics during startup, when sizes and counts would be wrong.
+/// The only metrics served during startup, when sizes and counts would still be wrong.
 const STARTING: &str = "\
 # HELP code_search_starting 1 while the node is being opened
 # TYPE code_search_starting gauge
@@ -26,7 +26,6 @@ code_search_starting 1
 # EOF
 ";
 
-/// Returns the routes for the time in which the node starts.
 pub fn starting_router(node: Arc<Starting>) -> Router {
     let routes = Router::new()
         .route("/livez", get(starting::live))
@@ -35,7 +34,6 @@ pub fn starting_router(node: Arc<Starting>) -> Router {
     layered(routes.with_state(node))
 }
 
-/// Returns the routes for the time after the start.
 pub fn router(state: Arc<AppState>) -> Router {
     let routes = Router::new()
         .route("/livez", get(health::live))
@@ -71,7 +69,7 @@ fn without_tenants(metrics: &str) -> String {
     let is_of_one = |line: &str| {
         !line.starts_with('#') && (line.contains("{tenant=\"") || line.contains(",tenant=\""))
     };
-    // This may filter line by line, as line breaks in labels are escaped.
+    // Filtering line by line is safe, because line breaks in labels are escaped.
     metrics.split_inclusive('\n').filter(|line| !is_of_one(line)).collect()
 }
 

@@ -14,8 +14,7 @@ use crate::api::search::{Skipped, Span};
 use crate::cluster::OperationError;
 use crate::gather::{GatherError, INCOMPLETE};
 
-/// An error that a handler answers with. It becomes a document once the request's id is known: see
-/// [`finish`].
+/// An error response of a handler. [`finish`] turns it into a problem document once the request id is known.
 #[derive(Clone, Debug)]
 pub struct Problem {
     status: StatusCode,
@@ -146,8 +145,7 @@ impl IntoResponse for Problem {
     }
 }
 
-/// Writes the problem document of a response that carries a [`Problem`], or of an error that the
-/// framework made.
+/// Writes the problem document for a response that carries a [`Problem`], or for an error from the framework.
 pub fn finish(response: Response, request_id: &str) -> Response {
     let status = response.status();
     let problem = match response.extensions().get::<Problem>() {

@@ -1,7 +1,7 @@
 //! Related results: the best files for a question, which never count as matches.
 //!
-//! A forced question is one search, whose results go to `related`. Plain words are searched exactly
-//! first, and asked as a question only if they match few files.
+//! An explicit question runs as one search, whose results go to `related`. Plain words are searched exactly first, and
+//! searched as a question only if they match few files.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
@@ -118,7 +118,7 @@ impl Search<'_> {
         Ok(answer)
     }
 
-    /// Adds related results to the error of a text that is a question, but no valid exact query.
+    /// Adds related results to the error of a query that is a question but not a valid exact query.
     fn with_related(&self, mut problem: Problem) -> Problem {
         if problem.status() != StatusCode::BAD_REQUEST {
             return problem;
@@ -135,8 +135,8 @@ impl Search<'_> {
         problem
     }
 
-    /// Asks the query as a question. Returns the best files that have not matched, and the gaps of
-    /// that search; or the reason why it failed.
+    /// Searches the query as a question. Returns the best files that have not matched and the gaps of that search, or
+    /// the reason why it failed.
     fn related(&self, matched: &[FileKey]) -> Result<(Vec<SearchResult>, Vec<Skipped>), String> {
         let mut request = SearchRequest {
             query: format!("{QUESTION_PREFIX}{}", self.request.query),
@@ -145,7 +145,7 @@ impl Search<'_> {
             require_complete: false,
             ..self.request.clone()
         };
-        // The text is no valid question either, so nothing is related to it.
+        // The text is not a valid question either, so there are no related results.
         let Ok(page) = page_of(&request) else { return Ok(Default::default()) };
         let wanted = page.min(MAX_RELATED);
         request.page_size = wanted + matched.len();
@@ -183,8 +183,8 @@ impl Search<'_> {
     }
 }
 
-/// Returns whether a query consists of plain words and one that was refused as an unknown
-/// qualifier, as in `why is status:error returned twice`.
+/// Returns whether a query consists of plain words, one of which was refused as an unknown qualifier, as in `why is
+/// status:error returned twice`.
 fn is_sentence_with_colon(request: &SearchRequest, mode: SearchMode, problem: &Problem) -> bool {
     let (query, body) = (&request.query, problem.body());
     let other_words = body.position.and_then(|Span { start, end }| {
@@ -195,8 +195,8 @@ fn is_sentence_with_colon(request: &SearchRequest, mode: SearchMode, problem: &P
         && other_words.is_some_and(|words| mode.intent(&words) == Intent::Either)
 }
 
-/// Replaces the error of a node that does not know `patterntype:question`. Only such a node refuses
-/// a value that this node accepts.
+/// Explains the error of an older node that does not know `patterntype:question`. Only such a node refuses a value that
+/// this node accepts.
 fn explain_older_node(request: &SearchRequest, problem: Problem) -> Problem {
     if problem.body().code != ErrorCode::InvalidValue.as_str() || page_of(request).is_err() {
         return problem;
@@ -249,7 +249,7 @@ impl FileKey {
 /// Forwards matches, and remembers their files while there are fewer than [`ENOUGH_FILES`].
 struct FewFiles<'a> {
     output: &'a dyn Output,
-    /// `None` once there are enough.
+    /// `None` once [`ENOUGH_FILES`] files have matched.
     files: Mutex<Option<Vec<FileKey>>>,
 }
 

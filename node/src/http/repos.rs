@@ -57,7 +57,7 @@ pub struct ListParameters {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct NotIndexedParameters {
-    /// List the changes whose lines `type:diff` cannot find instead, newest first.
+    /// Instead of files, list the changes whose lines `type:diff` cannot find, newest first.
     history: Option<bool>,
     /// `nextCursor` of the previous page.
     cursor: Option<String>,
@@ -233,8 +233,8 @@ pub async fn show(
     shown_to(&state, &by.caller, repository).await
 }
 
-/// Changes the name or the branches of a repository. Only new branches are indexed. The former name still finds it, unless
-/// another repository gets that name.
+/// Changes the name or the branches of a repository. Only new branches are indexed. The former name remains an alias
+/// until another repository takes it.
 #[utoipa::path(patch, path = "/api/v1/repos/{id}", tag = "repositories", request_body = ChangeRequest,
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
     (status = 202, description = "It has the name, and its branches are being indexed", body = Repository),
@@ -266,7 +266,7 @@ pub async fn change(
     queued(&state, &by.caller, repository.id).await
 }
 
-/// Describes a change for the audit log. Returns `None` if all stays as it is.
+/// Describes a change for the audit log. Returns `None` if nothing changes.
 fn changed_object(repository: &aeterna_repo::Repository, to: &RepositoryChanges) -> Option<Object> {
     let list = |globs: &[String]| {
         if globs.is_empty() { "the default".to_owned() } else { globs.join(" ") }

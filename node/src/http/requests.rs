@@ -33,9 +33,9 @@ use crate::cluster::Location;
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct RequestParameters {
-    /// Only those in this state: `pending`, `approved`, `rejected` or `cancelled`.
+    /// Only requests in this state: `pending`, `approved`, `rejected` or `cancelled`.
     state: Option<String>,
-    /// Only the caller's own.
+    /// Only the caller's own requests.
     mine: Option<bool>,
     /// `nextCursor` of the previous page.
     cursor: Option<String>,
@@ -58,7 +58,7 @@ fn allows(state: &AppState, caller: &Caller, action: Action, request: &Stored) -
     state.access.allows(caller, action, &resource_of(request, &host_of(&request.url)))
 }
 
-/// Finds a request by id. One that the caller may not see is reported as missing.
+/// Finds a request by id. A request that the caller may not see is reported as missing.
 async fn visible(state: &AppState, caller: &Caller, id: &str) -> Result<Stored, Problem> {
     let id = Uuid::parse_str(id).map_err(|_| {
         Problem::parameter("id", "expected the id of a request, as `aeterna request list` shows it")
@@ -195,7 +195,8 @@ pub async fn create(
     Ok((StatusCode::OK, Json(requested.request.into())))
 }
 
-/// Callers who may not add repositories learn only whether a server folder has a repository.
+/// Replaces errors about a server folder with a generic message for callers who may not add repositories, so that they
+/// learn only whether the folder holds a readable repository.
 fn unusable(state: &AppState, caller: &Caller, error: ManagerError) -> Problem {
     let is_of_folder = matches!(error.code(), "not-a-git-repository" | "repository-not-readable");
     let tenant = Resource::Tenant(&caller.tenant);
@@ -309,7 +310,7 @@ pub async fn approve(
     Ok(answer(&state, &by.caller, request).await?.into_response())
 }
 
-/// Builds the same approval for another node, which finds the request already approved.
+/// Builds a repeated approval to forward to another node, which then only adds the repository.
 fn again(request: &Stored) -> Result<Request, Problem> {
     let uri = format!("/api/v1/requests/{}/approve", request.id);
     let mut again = Request::new(Body::empty());
@@ -343,7 +344,7 @@ pub async fn reject(
     answer(&state, &by.caller, request).await
 }
 
-/// Withdraws a request of the caller's own.
+/// Withdraws one of the caller's own requests.
 #[utoipa::path(post, path = "/api/v1/requests/{id}/cancel", tag = "repositories", operation_id = "cancel_request", request_body = Option<DecisionRequest>,
     params(("id" = String, Path, description = "Its id")), responses(
     (status = 200, body = RepositoryRequest),

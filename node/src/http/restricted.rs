@@ -12,7 +12,7 @@ use aeterna_index::search::{Explain, Match, Output, Progress, Ranked, SearchResp
 
 use super::AppState;
 
-/// Returns whether the caller finds all repositories under any policies.
+/// Returns whether the caller may find all repositories, regardless of the policies.
 pub fn finds_everything(state: &AppState, caller: &Caller) -> bool {
     !state.access.is_on() || caller.sign_in == SignIn::AdministratorToken
 }

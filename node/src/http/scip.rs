@@ -37,8 +37,8 @@ pub struct UploadParameters {
 
 /// Stores a SCIP index, which may be compressed with zstd.
 ///
-/// It replaces an index of the same commit, root and indexer. Those of five commits are kept for
-/// each root and indexer.
+/// The upload replaces an index of the same commit, root and indexer. The indexes of five commits are kept for each
+/// root and indexer.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/scip", tag = "navigation", operation_id = "upload_scip",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), UploadParameters),
     request_body(content_type = "application/octet-stream", description = "The index"), responses(

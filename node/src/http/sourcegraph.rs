@@ -67,7 +67,7 @@ pub struct StreamParameters {
     /// Maximum number of matches to return; further ones are still counted.
     #[serde(default)]
     display: Option<i64>,
-    /// `t` for matches in chunks, and not line by line.
+    /// `t` returns matches in chunks instead of line by line.
     #[serde(default)]
     cm: String,
     /// Lines of context in chunks; default 1.
@@ -302,7 +302,7 @@ fn page_of(result: &SearchResult) -> String {
     links::path("file", &result.repository, &path, &result.commit)
 }
 
-/// Counts matches. A file that only its path or a qualifier selects counts as one.
+/// Counts matches. A file that is selected only by its path or by a qualifier counts as one match.
 fn matches_of(response: &SearchResponse) -> u64 {
     response.counts.matches.value.max(response.counts.documents.value)
 }

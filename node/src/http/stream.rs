@@ -49,8 +49,8 @@ pub async fn stream(
     let mode = parameters.mode.unwrap_or_default();
     let request = request_of(&state, &caller, parameters)?;
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
-    // If the response must be complete, it may still be refused, so progress must not start it.
     let sender = sender.with_slot(&state.searches);
+    // With `requireComplete`, the search may still be refused, so progress events must not start the response.
     let events = Events { sender, begun: AtomicBool::new(!request.require_complete) };
     let search = start(&state, caller, request, move |state, caller, request| {
         let rest = related::answer(state, caller, request, mode, &events)?;
@@ -135,7 +135,7 @@ impl Output for Events {
         if self.begun.load(Ordering::Relaxed) {
             let Progress { verified, candidates } = progress;
             let data = json!({"verified": verified, "candidates": candidates}).to_string();
-            // If the channel is full, the event is dropped, as another one follows.
+            // If the channel is full, this event is dropped; a later progress event replaces it.
             self.sender.try_send(Event::default().event("progress").data(data));
         }
     }

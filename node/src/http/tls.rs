@@ -262,7 +262,7 @@ mod tests {
         let (folder, old, new) = (tempfile::tempdir().unwrap(), made(), made());
         let config = configured(folder.path(), &old.cert.pem(), &old.signing_key.serialize_pem());
         let tls = Tls::open(&config).unwrap().unwrap();
-        // The certificate is new and the key is not, as in the middle of a renewal.
+        // The certificate is new but the key is still old, as in the middle of a renewal.
         let longer = format!("{}\n\n", new.cert.pem());
         configured(folder.path(), &longer, &old.signing_key.serialize_pem());
         let error = tls.refresh(tls.first).unwrap_err();

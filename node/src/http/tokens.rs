@@ -172,7 +172,7 @@ fn scope(name: &str) -> Result<Scope, Problem> {
     })
 }
 
-/// Returns whether a token would sign in someone else, or allow more than its creator may do.
+/// Returns whether a new token would belong to another principal, or allow more than its creator may do.
 fn gives_more(caller: &Caller, new: &NewToken) -> bool {
     let exceeds = |scopes: &BTreeSet<Scope>| match &new.scopes {
         Some(new) => !new.is_subset(scopes),

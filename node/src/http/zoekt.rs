@@ -144,8 +144,7 @@ async fn plan(
     Ok((request, missing))
 }
 
-/// Reads the whole files of results if the options ask for them. `bytes` counts what was read for
-/// the same response.
+/// Reads the whole files of results if the options ask for them. `bytes` is the running total for the response.
 async fn whole_files(
     api: &InProcess,
     results: &[SearchResult],
@@ -208,7 +207,7 @@ fn refused(detail: impl Into<String>) -> Problem {
 
 /// Builds the request for a query in this server's language.
 fn request_for(state: &AppState, caller: &Caller, query: String) -> Result<SearchRequest, Problem> {
-    // Zoekt's answers could not say that a default set was applied.
+    // The default set is not applied, because Zoekt's responses cannot report it.
     let q = format!("{}{query}", crate::saved::NO_DEFAULT);
     // Zoekt's statistics are derived from the explanation.
     let parameters = SearchParameters { q, explain: Some(true), ..SearchParameters::default() };
@@ -225,7 +224,6 @@ async fn found(
     collected(state, caller, SearchRequest { chunks: false, ..request }).await
 }
 
-/// Runs a search, and collects its results.
 async fn collected(
     state: &Arc<AppState>,
     caller: &Arc<Caller>,
@@ -280,8 +278,8 @@ fn apply(state: &AppState, options: &ZoektOptions, search: &mut SearchRequest) {
     let config = &state.config;
     let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
     let given = |number: i64| u64::try_from(number).ok().filter(|number| *number > 0);
-    // As each document has at least one match, this many documents suffice. A match limit in the
-    // search itself would drop a document that exceeds it.
+    // Each document has at least one match, so this many documents suffice. A match limit in the search itself would
+    // drop any document that exceeds the limit.
     let enough = [options.max_doc_display_count, options.total_max_match_count];
     let documents = enough.into_iter().filter_map(given).min().unwrap_or(u64::MAX);
     search.page_size = size(documents.min(config.max_page_size));

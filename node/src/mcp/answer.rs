@@ -29,7 +29,7 @@ pub struct Group<R> {
 /// A line below a title.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// Number of the line in its file. Such a row is shown once, however many results it belongs to.
+    /// Number of the line in its file. A line is shown only once, even if it belongs to several results.
     pub line: Option<u32>,
     pub text: String,
     /// Heading that names the enclosing definition. Adjacent rows share it.
@@ -46,7 +46,6 @@ impl Row {
     }
 }
 
-/// An answer that is being written.
 #[derive(Debug)]
 pub struct Answer {
     text: String,
@@ -67,7 +66,7 @@ impl Answer {
     }
 
     /// Adds a group without its first `skipped` rows. Returns the index of the first row that does not fit, or `None`
-    /// if all do. The first row of an answer always fits.
+    /// if all fit. The first row of an answer is always accepted.
     pub fn add(
         &mut self,
         group: Group<impl IntoIterator<Item = Row>>,
@@ -113,7 +112,6 @@ impl Answer {
         self.add(Group { title, rows: Vec::<Row>::new() }, 0).is_none()
     }
 
-    /// Returns the size of the text so far, in bytes.
     pub fn size(&self) -> usize {
         self.text.len()
     }
@@ -138,12 +136,12 @@ impl Answer {
         }
     }
 
-    /// Returns the text of an answer that has all results.
+    /// Returns the text of a complete answer.
     pub fn whole(self) -> String {
         self.finish("")
     }
 
-    /// Returns the text of an answer that is full. `shown` says how much of the results it has.
+    /// Returns the text of a truncated answer. `shown` says how many of the results it contains.
     pub fn cut(self, shown: &str, next: Cursor) -> String {
         self.finish(&format!("{shown}. For the rest, repeat the call with cursor {next}\n"))
     }
@@ -154,8 +152,7 @@ impl Answer {
         }
         if !self.notes.is_empty() {
             let mut notes = self.notes.join("; ").replace('\n', " ");
-            // Notes that arrive late may use the rest of the size, and a part of what is reserved
-            // for the ending.
+            // Notes that were added late may use the remaining space, and a third of the space reserved for the ending.
             let left = self.limit.saturating_sub(self.text.len()) + ENDING / 3;
             let most = left.min(NOTES) - 2 * NOTE;
             if notes.len() > most {

@@ -11,7 +11,7 @@ use crate::api::search::SearchParameters;
 
 /// The HTTP API, over a connection or within its process.
 pub trait Api: Send + Sync + 'static {
-    /// Sends a request and returns the JSON of a success.
+    /// Sends a request and returns the JSON body of a successful response.
     fn ask(&self, call: Call) -> impl Future<Output = Result<Vec<u8>, Failure>> + Send;
 }
 
@@ -24,16 +24,14 @@ pub enum Call {
     Folder(Location),
     /// The files of a repository that are not in the index.
     NotIndexed(String),
-    /// The places of the name at a position, with the parameters of the URL.
+    /// A navigation lookup at a position, with its URL parameters.
     Position(Lookup, Vec<(String, String)>),
 }
 
-/// A path in a repository.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Location {
-    /// Name of the repository.
     pub repository: String,
-    /// Path from its root; empty for the root.
+    /// Path from the repository's root; empty for the root.
     pub path: String,
     /// Branch, tag or commit; the default branch when missing.
     pub revision: Option<String>,
@@ -70,7 +68,7 @@ impl Call {
         }
     }
 
-    /// The JSON to post; without one, the request is a GET.
+    /// Returns the JSON body of a POST request; `None` for a GET request.
     pub fn body(&self) -> Option<Vec<u8>> {
         match self {
             Self::Search(parameters) => Some(json(parameters)),
@@ -109,7 +107,6 @@ impl Failure {
     }
 }
 
-/// Sends a request and reads the answer.
 pub async fn ask<T: DeserializeOwned>(api: &impl Api, call: Call) -> Result<T, Failure> {
     let answer = api.ask(call).await?;
     serde_json::from_slice(&answer)

@@ -10,7 +10,7 @@ use super::results::{Content, Page, sample};
 use crate::api::saved::DEFAULT_SET;
 use crate::api::search::Alert;
 
-/// Suggested queries that are run for one call.
+/// Maximum number of suggested queries that one call tries.
 const MAX_SUGGESTIONS: usize = 3;
 /// Code of the alert about a qualifier that selects nothing.
 const MATCHES_NOTHING: &str = "matches-nothing";
@@ -50,9 +50,9 @@ fn corrections(page: &Page) -> Vec<(String, String)> {
     let generic = |query: &str| format!("no match as typed; these are the results of {query}");
     let corrected = page.found.corrected.iter();
     let corrected = corrected.map(|corrected| (corrected.query.clone(), generic(&corrected.query)));
-    // `rm NOT rf` finds much, and is seldom what `rm -rf` meant.
+    // `rm NOT rf` has many results, but is rarely what `rm -rf` was meant to find.
     let alerts = page.found.alerts.iter().filter(|alert| !is(alert, AlertCode::LooksLikeOption));
-    // Leaving the default set is a choice, and not a correction.
+    // Searching outside of the default set is the user's choice, so it is never applied automatically.
     let alerts = alerts.filter(|alert| alert.code != DEFAULT_SET);
     let rewritten = alerts.filter_map(|alert| {
         let query = alert.rewrite.clone()?;

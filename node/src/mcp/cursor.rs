@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::api::Failure;
 
-/// First character of a cursor for one file.
+/// Prefix of a cursor that continues within a single file.
 const ONE_FILE: &str = "f";
 
 /// A position in the output of a tool.

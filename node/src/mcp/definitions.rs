@@ -17,7 +17,7 @@ use super::rows::{self, indentation, one_line, pieces};
 use super::source::Source;
 use crate::api::search::{SearchResult, Symbol};
 
-/// Names in one call.
+/// Maximum number of names in one call.
 const MAX_NAMES: usize = 10;
 /// Definitions are shown whole if there are at most this many for each name.
 const MAX_WHOLE: usize = 4;
@@ -81,8 +81,8 @@ fn container_heading(container: Option<&str>, path: &str, line: &str) -> Option<
     (stem != Some(container)).then(|| format!("in {}", one_line(container)))
 }
 
-/// Finds the definitions of names that are separated by commas. If there are none, it tries the names without their
-/// qualifiers, and then similar names.
+/// Finds the definitions of comma-separated names. If there are none, tries the names without their qualifiers, and
+/// then similar names.
 pub async fn definitions(
     api: &impl Api,
     (text, filter, context): (&str, Option<&str>, u64),
@@ -153,8 +153,8 @@ pub fn split_list(text: &str) -> Result<Vec<String>, Failure> {
     }
 }
 
-/// Returns a query for at least the definitions of these names. With a qualifier, the query language can only match
-/// parts of names, so [`Names`] has to select among its results.
+/// Returns a query that finds a superset of the definitions of these names. The query language matches qualified names
+/// only by substring, so [`Names`] filters the results.
 pub fn exact_query(names: &[String]) -> String {
     let terms = names.iter().map(|name| match split_name(name) {
         (Some(_), _) => symbol(name),
@@ -191,7 +191,7 @@ pub fn bodies<'a>(
     printer.rows
 }
 
-/// Returns these lines, each with the whole definition around it.
+/// Returns the rows of the whole definitions that enclose these lines.
 pub fn enclosing(source: &Source, path: &str, lines: impl Iterator<Item = u32>) -> Vec<Row> {
     let mut printer = Printer::new(source);
     for line in lines {
@@ -209,7 +209,7 @@ pub fn enclosing(source: &Source, path: &str, lines: impl Iterator<Item = u32>) 
     printer.rows
 }
 
-/// Prints each line of a file at most once, without blank lines and the indentation of its definition.
+/// Formats each line of a file at most once, omitting blank lines and the indentation of the enclosing definition.
 struct Printer<'a> {
     lines: Vec<&'a str>,
     shown: BTreeSet<u32>,
@@ -243,7 +243,7 @@ fn around(first: u32, last: u32, context: u32) -> RangeInclusive<u32> {
     first.saturating_sub(context)..=last.saturating_add(context)
 }
 
-/// Returns the lines to show of a definition, and a remark if they are only a part of it.
+/// Returns the numbers of the lines to show of a definition, and a remark if some lines are omitted.
 fn line_numbers(source: &Source, index: usize, context: u32) -> (BTreeSet<u32>, Option<String>) {
     let definition = &source.definitions[index];
     let (first, last) = (*definition.extent.start(), *definition.extent.end());

@@ -31,7 +31,6 @@ pub fn glob(location: &Location) -> Option<String> {
     Some(format!("type:path repo:{} path:{path}{revision}", quoted(&location.repository)))
 }
 
-/// Lists a folder.
 pub async fn folder(
     api: &impl Api,
     location: Location,
@@ -81,7 +80,7 @@ pub async fn file(
     write_group(answer, Group { title, rows }, version, from, |_| "The file goes on".to_owned())
 }
 
-/// Answers with one group, from a cursor on.
+/// Writes a single group as the answer, starting at a cursor.
 fn write_group(
     mut answer: Answer,
     group: Group<impl Iterator<Item = Row>>,

@@ -6,7 +6,7 @@ use super::api::{Api, Failure};
 use super::listing::{Listing, View, write};
 use super::references::find;
 
-/// Definitions whose uses are added to one answer.
+/// Maximum number of definitions whose uses are added to one answer.
 const MAX_NAMES: usize = 5;
 
 /// Adds the uses of the definitions that the matches of a search belong to.

@@ -14,14 +14,14 @@ use crate::api::search::{SearchAnswer, Skipped};
 
 /// Omitted files are counted instead of named if there are more than this.
 const MAX_NAMED: usize = 3;
-/// Repositories in which omitted files are looked for.
+/// Maximum number of repositories that are checked for omitted files.
 const MAX_REPOSITORIES: i64 = 10;
-/// Omitted files that are tested against the query, with one search each.
+/// Maximum number of omitted files that are tested against the query, with one search each.
 const MAX_TESTED: usize = 8;
 
 #[derive(Debug)]
 pub struct Gaps {
-    /// Messages about omitted files that the first page had. Later pages repeat them with other counts.
+    /// The first page's messages about omitted files. Later pages repeat them with different counts.
     reported: Vec<String>,
 }
 

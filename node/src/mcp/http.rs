@@ -27,7 +27,7 @@ use crate::telemetry::request::{Ids, current, with_ids};
 
 /// Limit on the plain-text errors of the MCP library, in bytes.
 const MAX_ERROR: usize = 4 << 10;
-/// The router does not decode the fixed segments of a path, such as `not-indexed`.
+/// Hyphens stay unescaped, because the router does not decode fixed path segments such as `not-indexed`.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-');
 
 /// Returns the route `/mcp`, whose tools call the routes of `api`.

@@ -14,20 +14,20 @@ use super::shorten::{best_first, shorten};
 use super::source::Sources;
 use crate::api::search::{Count, Relation, SearchResult};
 
-/// With more results than this, each gets [`FEW_MATCHES`].
+/// With more results than this, each file shows at most [`FEW_MATCHES`] lines.
 const FEW_FILES: usize = 3;
-/// Matching lines that are shown of a file among many, among few, and of a generated one.
+/// Maximum number of matching lines shown per file: with many results, with few results, and for a generated file.
 const FEW_MATCHES: usize = 10;
 const MANY_MATCHES: usize = 30;
 const GENERATED_MATCHES: usize = 2;
 /// This many matching lines fit into an answer of the default size, so only files with very many are shortened.
 const FEW_LINES: u64 = 100;
-/// The best results of `search`, whose lines get the names of their functions.
+/// Number of top results of `search` whose lines are labelled with their enclosing function.
 const FILES_WITH_SCOPES: usize = 3;
-/// With more results than this, an agent lists or chooses files, and no functions are named.
+/// With more results than this, no functions are labelled, since the agent is probably choosing among files.
 const MAX_FILES_FOR_SCOPES: usize = 10;
 
-/// What is shown of each result.
+/// The content that is shown for each result.
 #[derive(Debug)]
 pub enum View {
     /// Matching lines.
@@ -38,7 +38,7 @@ pub enum View {
     Enclosing(Context),
     /// Lines that use a name.
     Uses(Uses),
-    /// Lines that use a name, after other results. A cursor cannot lead to them, so no file is shortened.
+    /// Lines that use a name, appended to other results. No cursor can continue them, so no file is shortened.
     AddedUses(Uses),
     /// The first line of each definition of some names.
     Signatures(Names),
@@ -48,7 +48,7 @@ pub enum View {
 }
 
 impl View {
-    /// Returns the rows of a result; `None` if nothing of it belongs in the answer.
+    /// Returns the rows of a result; `None` if it has no rows to show.
     async fn group(
         &self,
         api: &impl Api,

@@ -18,7 +18,7 @@ const MAX_LINES: usize = 200;
 
 enum Part<'a> {
     Heading(String),
-    /// The definition at a place, whole if that is wanted.
+    /// A definition, and whether to show its whole body.
     Definition(&'a Place, bool),
     /// The uses in one file.
     Uses(Vec<&'a Place>),

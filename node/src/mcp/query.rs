@@ -14,7 +14,7 @@ fn parsed(query: &str) -> Option<Query> {
     parse(query, &ParseOptions::new(&AnyLanguage)).ok()
 }
 
-/// Whether the parser gave up on the structure of a query, and took all of it as one text.
+/// Whether the parser rejected the structure of a query, and treats the whole query as literal text.
 pub fn is_malformed(query: &str) -> bool {
     parsed(query)
         .is_some_and(|query| query.alerts.iter().any(|alert| alert.code == AlertCode::LiteralQuery))
@@ -35,7 +35,7 @@ pub fn selects(query: &str) -> bool {
     parsed(query).is_some_and(|query| query.options.select.is_some())
 }
 
-/// Refuses `count:`, with which a single page could have all results.
+/// Refuses `count:`, because it could put all results on a single page.
 pub fn refuse_count(query: &str) -> Result<(), Failure> {
     match parsed(query).is_some_and(|query| query.options.count.is_some()) {
         true => Err(Failure(
@@ -79,7 +79,7 @@ pub fn file_qualifiers(query: &str) -> String {
     selecting.chain(query.split_whitespace().filter(is_exclusion)).collect::<Vec<_>>().join(" ")
 }
 
-/// Returns the start of the titles that a query makes needless: `owner/name:` if it names its one repository in full.
+/// Returns `owner/name:` if the query names exactly one repository in full. Titles can then omit this prefix.
 pub fn known_prefix(query: &str) -> Option<String> {
     let mut all = conditions(query).into_iter();
     all.find(|one| one.on == ConditionOn::Repository).map(|one| format!("{}:", one.value))
@@ -98,7 +98,7 @@ pub fn filtered(query: &str, filter: Option<&str>) -> Result<String, Failure> {
     Ok(format!("{query} ({filter})"))
 }
 
-/// Returns the term for definitions whose names contain this one. A qualifier must match exactly.
+/// Returns the query term for definitions whose names contain `name`. A qualifier must match exactly.
 pub fn symbol(name: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "_$:.#~\\<>-".contains(c);
     // The parser does not split a quoted name at its qualifier.

@@ -1,7 +1,7 @@
 //! The tool `references`.
 //!
-//! The index knows definitions and no types of expressions, so a qualifier is compared with the text: with the
-//! qualifier that a use is written with, and with the imports and the package of its file.
+//! The index has definitions, but not the types of expressions. So the qualifier of a name is compared as text: with
+//! the qualifier written before each use, and with the imports and package of that use's file.
 
 use aeterna_index::query::quoted;
 use aeterna_index::symbols::SymbolKind;
@@ -82,8 +82,8 @@ pub async fn find(
     Ok((Results::new(api, page, answer).await?, Uses { name, qualifier }))
 }
 
-/// Looks up the definitions of a qualified name, in the repositories of a query. A qualifier without any is taken as a
-/// package, such as one of the standard library.
+/// Looks up the definitions of a qualified name in the repositories of a query. If there are none, the qualifier is
+/// assumed to be a package, for example from the standard library.
 async fn classify(
     api: &impl Api,
     (typed, name): (&str, &str),
@@ -139,7 +139,7 @@ impl Uses {
         let paths = defining.iter().filter(|(repository, _)| *repository == result.repository);
         let mut paths = paths.map(|(_, path)| path.as_str());
         let admits_bare = match result.language.as_deref() {
-            // Go imports packages, never their names, and a package is a folder.
+            // Go imports packages instead of single names, and a package is a folder.
             Some("Go") => paths.any(|path| folder(path) == folder(&result.path)),
             _ => {
                 let mut symbols = result.chunks.iter().flat_map(|chunk| &chunk.symbols);
@@ -161,7 +161,7 @@ struct FileScope<'a> {
 }
 
 impl FileScope<'_> {
-    /// Whether the name after this text can be the wanted one.
+    /// Whether a name that follows the text `before` can refer to the wanted definition.
     fn admits(&self, before: &str) -> bool {
         let Some((separator, rest)) =
             SEPARATORS.iter().find_map(|one| Some((*one, before.strip_suffix(one)?)))

@@ -13,7 +13,7 @@ use crate::api::search::{
     Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
 };
 
-/// The content that results come with.
+/// The content to fetch with each result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
     /// Matching lines, each with this many lines around it.
@@ -22,7 +22,6 @@ pub enum Content {
     None,
 }
 
-/// A page of results, with its query.
 #[derive(Debug)]
 pub struct Page {
     pub query: String,
@@ -37,7 +36,6 @@ impl Page {
         Ok(Self { query: query.to_owned(), content, found })
     }
 
-    /// Whether the query has no results.
     pub fn is_empty(&self) -> bool {
         self.found.results.is_empty() && self.found.next_cursor.is_none()
     }
@@ -81,7 +79,7 @@ async fn search(api: &impl Api, mut parameters: SearchParameters) -> Result<Sear
     }
     parameters.mode = Some(SearchMode::Exact);
     match ask(api, Call::Search(Box::new(parameters.clone()))).await {
-        // `aeterna mcp` may be newer than its server, which then searches exactly anyway.
+        // `aeterna mcp` may be newer than its server. A server that rejects `mode` always searches exactly.
         Err(Failure(text)) if text.contains("unknown field `mode`") => {
             ask(api, Call::Search(Box::new(SearchParameters { mode: None, ..parameters }))).await
         }
@@ -133,9 +131,9 @@ pub struct Results {
     pub content: Content,
     /// Number of all results.
     pub total: Count,
-    /// Number of results, if the first page has them all.
+    /// Number of results, if all fit on the first page.
     pub few: Option<usize>,
-    /// Number of matching lines, if the first page has them all.
+    /// Number of matching lines, if all results fit on the first page.
     pub lines: Option<u64>,
     queues: VecDeque<Queue>,
     gaps: Gaps,

@@ -5,9 +5,9 @@ use crate::api::change_lines::short_commit;
 use crate::api::changes::Change;
 use crate::api::search::{Chunk, ForgePage, Position, Range, ResultType, SearchResult};
 
-/// Bytes of a line in one row. A longer line continues in the next row.
+/// Maximum number of bytes in a row. A longer line continues in the next row.
 const ROW_BYTES: usize = 1_000;
-/// Revisions that are named after a repository.
+/// Maximum number of revisions listed after a repository's name.
 const MAX_REVISIONS: usize = 20;
 
 /// Escapes the line breaks of a path or name.
@@ -42,14 +42,14 @@ pub fn matches(result: &SearchResult, context: impl Into<Context>) -> Group<Vec<
     })
 }
 
-/// Returns a commit with its changed lines as `-LINE:text` and `+LINE:text`, or with lines of its message. The rows have
-/// no line, as they belong to no single version of a file.
+/// Returns a commit with its changed lines as `-LINE:text` and `+LINE:text`, or with lines of its message. The rows
+/// have no `line`, since they do not belong to a single version of a file.
 fn changes(result: &SearchResult, change: &Change, context: Context) -> Group<Vec<Row>> {
     let note = change.file_note().map_or(String::new(), |note| format!(" ({note})"));
     let commit = short_commit(&result.commit);
     let about = one_line(&format!("{note} commit {commit} {}", change.summary()));
     let message = result.chunks.iter().flat_map(|chunk| lines(chunk, &chunk.ranges, context));
-    // The title has the subject.
+    // The subject is already in the title.
     let message = message.filter(|row| row.line != Some(1));
     let mut rows: Vec<Row> = message.map(|row| Row::plain(row.text)).collect();
     let around = usize::try_from(context.before.max(context.after)).unwrap_or(usize::MAX);
@@ -83,7 +83,7 @@ pub fn selected(
     (!rows.is_empty()).then(|| Group { title: title(result), rows })
 }
 
-/// Returns the name of a file, below its folder.
+/// Returns a result as its file name, grouped under its folder.
 pub fn path(result: &SearchResult) -> Group<Vec<Row>> {
     let path = one_line(&result.path);
     let (folder, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));

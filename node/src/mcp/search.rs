@@ -12,14 +12,13 @@ use super::results::{Content, Page, Results, best_answers, sample};
 use super::rows::Context;
 use crate::api::search::{Count, Relation, SearchResult};
 
-/// Words that match fewer files than this are also read as a question.
+/// A query of words that matches fewer files than this is also searched as a question.
 const ENOUGH_FILES: usize = 3;
-/// Files that are shown for a question, unless it has `patterntype:question`. Matches count towards them.
+/// Number of files shown for a question without `patterntype:question`, including files with exact matches.
 const ANSWERS: i64 = 5;
 /// First words of a question.
 const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who", "why"];
 
-/// Searches with the agent's query.
 pub async fn search(
     api: &impl Api,
     (query, context): (&str, Context),
@@ -39,8 +38,9 @@ pub async fn search(
     write(api, results, view, answer, from).await
 }
 
-/// Returns the first page for a query that is a question. Files that have all words of "how does it expire" are mostly
-/// just long, so such a query is not searched exactly, unless a file has it as a phrase or nothing answers it.
+/// Returns the first page for a query that is a question. Files that contain every word of "how does it expire" are
+/// usually just long, so such a query is searched exactly only if a file contains it as a phrase or the question has no
+/// results.
 async fn as_question(
     api: &impl Api,
     query: &str,
@@ -56,7 +56,7 @@ async fn as_question(
     {
         return Ok(None);
     }
-    // The exact search that follows a failure reports it.
+    // Errors are ignored here; the exact search that follows reports them.
     let page = best_answers(api, query, ANSWERS).await.ok();
     Ok(page.filter(|page| !page.found.related.is_empty()))
 }
@@ -66,7 +66,8 @@ fn begins_like_a_question(query: &str) -> bool {
     first.is_some_and(|first| QUESTION_WORDS.iter().any(|word| word.eq_ignore_ascii_case(first)))
 }
 
-/// Returns the matches of a query. If its words are no phrase and match few files, files with most of them follow.
+/// Returns the matches of a query. If its words do not occur as a phrase and match few files, files that contain most
+/// of the words are appended.
 async fn matches(
     api: &impl Api,
     query: &str,
@@ -126,7 +127,7 @@ async fn as_phrase(api: &impl Api, page: &Page) -> Result<Option<Page>, Failure>
     Ok((!phrase.is_empty()).then_some(phrase))
 }
 
-/// Returns the note about files that have all words and not the phrase.
+/// Returns a note about the files that contain all the words, but not as a phrase.
 fn words_apart((words, phrase): (Count, Count)) -> Option<String> {
     let more = Count { value: words.value.saturating_sub(phrase.value), ..words };
     let files = match (phrase.relation, more.relation, more.value) {

@@ -28,14 +28,12 @@ use super::tools::{Arguments, TOOLS, Task, ToolSpec};
 /// How long a call may take: clients give up after a minute.
 const CALL_TIME: Duration = Duration::from_secs(50);
 
-/// The tools, over an API.
 #[derive(Clone, Debug)]
 pub struct Tools<A> {
     api: A,
 }
 
 impl<A: Api> Tools<A> {
-    /// Creates tools that call this API.
     pub fn new(api: A) -> Self {
         Self { api }
     }

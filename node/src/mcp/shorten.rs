@@ -8,7 +8,8 @@ use super::answer::Row;
 use super::cursor::Cursor;
 use crate::api::search::SearchResult;
 
-/// Whether rows over a cap are worth replacing by a cursor, whose own row is as long as one or two of them.
+/// Whether the rows beyond `cap` are worth replacing with a cursor, which itself takes as much space as one or two
+/// rows.
 fn exceeds(rows: &[Row], cap: usize) -> bool {
     rows.len() > cap.saturating_add((cap / 2).clamp(1, 5))
 }

@@ -14,11 +14,11 @@ use crate::api::navigation::Place;
 use crate::api::repos::File;
 use crate::api::search::SearchResult;
 
-/// Files that are read for one answer.
+/// Maximum number of files read for one answer.
 const MAX_FILES: usize = 60;
 /// Size of the largest file that is parsed.
 const MAX_BYTES: usize = 4 << 20;
-/// Definitions that are kept of one file.
+/// Maximum number of definitions kept per file.
 const MAX_DEFINITIONS: usize = 20_000;
 
 /// A definition in a file. Lines count from 1.
@@ -33,7 +33,6 @@ pub struct Definition {
     pub extent: RangeInclusive<u32>,
 }
 
-/// A file with its definitions.
 #[derive(Debug)]
 pub struct Source {
     pub text: String,
@@ -61,8 +60,8 @@ impl Source {
         Ok(Self { definitions: definitions.collect(), text })
     }
 
-    /// Returns the heading for a line, such as `in Parser.next 40-62`. None is needed if all lines from the name of
-    /// its definition to this line are shown.
+    /// Returns the heading for a line, such as `in Parser.next 40-62`. Returns `None` if all lines from the
+    /// definition's name to this line are already shown.
     pub fn scope(&self, line: u32, shown: &HashSet<u32>) -> Option<String> {
         let (_, inner) = self.innermost(line, |one| one.extent.start() < one.extent.end())?;
         let mut between = inner.line.min(line)..=inner.line.max(line);
@@ -114,7 +113,7 @@ pub struct Sources {
 
 impl Sources {
     /// Returns the file of a result, if its language has definitions. A failure becomes a note, since the matching
-    /// lines are still right without it.
+    /// lines can be shown without the file.
     pub async fn read(
         &mut self,
         api: &impl Api,

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use super::answer::{DEFAULT_TOKENS, MAX_TOKENS, MIN_TOKENS};
 use super::api::Failure;
 
-/// The specification of a tool. Agents pay for every word of it in every conversation.
+/// The specification of a tool. Keep its texts short: they cost tokens in every conversation of an agent.
 #[derive(Debug)]
 pub struct ToolSpec {
     pub task: Task,
@@ -17,12 +17,10 @@ pub struct ToolSpec {
     arguments: &'static [Argument],
 }
 
-/// What a tool does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Task {
     /// Searches with the agent's query.
     Search,
-    /// Reads a file.
     Read,
     /// Lists repositories or files.
     List,
@@ -271,7 +269,7 @@ impl Arguments {
         self.number(BEFORE.name).unwrap_or_else(|| self.context())
     }
 
-    /// Returns the tool whose work the call does as well.
+    /// Returns the follow-up tool that the argument `then` names.
     pub fn then(&self) -> Option<Task> {
         let name = self.text(AFTER_SEARCH.name)?;
         TOOLS.iter().find(|tool| tool.name == name).map(|tool| tool.task)
@@ -287,7 +285,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    /// Limit in tokens. Each conversation pays for the definitions, whether it uses the tools or not.
+    /// Limit in tokens. The tool definitions are sent in every conversation, even if no tool is used.
     const MAX_DEFINITIONS: usize = 2_000;
 
     #[test]

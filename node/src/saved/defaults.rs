@@ -16,9 +16,9 @@ use tokio::time::timeout;
 use super::items::candidates;
 use crate::http::problem::Problem;
 
-/// Time after which a change on another node applies.
+/// Maximum delay until a change made on another node takes effect here.
 const MAX_AGE: Duration = Duration::from_secs(1);
-/// Time that a search waits for the catalog. Afterwards, it uses the last known default.
+/// Time that a search waits for the catalog before it uses the last known default.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time for which the catalog is not asked again after it has failed.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
@@ -33,7 +33,7 @@ pub struct DefaultSet {
 
 #[derive(Default)]
 struct Cached {
-    /// Number of changes on this node. A read that overlaps a change is not kept as current.
+    /// Number of changes on this node. An entry is stale if this number has changed since its read began.
     changes: u64,
     people: HashMap<(String, String), Entry>,
 }
@@ -45,7 +45,7 @@ struct Entry {
 }
 
 pub struct DefaultSets {
-    /// Searches run on threads outside of the runtime.
+    /// Used to call the catalog from searches, which run on threads outside of the runtime.
     pub(super) runtime: Handle,
     cached: Mutex<Cached>,
 }
@@ -59,7 +59,7 @@ impl DefaultSets {
         self.cached.lock().changes += 1;
     }
 
-    /// Blocks.
+    /// Returns the caller's default set. Blocks for up to [`WAIT_TIMEOUT`] if it is not cached.
     pub(super) fn of(&self, catalog: &Catalog, caller: &Caller) -> Option<Arc<DefaultSet>> {
         let person = (caller.tenant.clone(), caller.principal.clone());
         let (changes, last) = {
@@ -71,7 +71,7 @@ impl DefaultSets {
                 entry => (cached.changes, entry.and_then(|entry| entry.set.clone())),
             }
         };
-        // A task of its own lets the statement end after the search has stopped waiting.
+        // A separate task lets the SQL statement finish even if the search stops waiting for it.
         let task = self.runtime.spawn(read(catalog.clone(), person.clone()));
         let (set, age) = match self.runtime.block_on(async { timeout(WAIT_TIMEOUT, task).await }) {
             Ok(Ok(Ok(set))) => (set.map(Arc::new), MAX_AGE),

@@ -12,13 +12,13 @@ use crate::api::saved::SetDefinition;
 /// 256 terms.
 const MAX_FILTER_BYTES: usize = 6 << 10;
 const MAX_FILTER_TERMS: usize = 100;
-/// Maximum nesting of a set's filter; questions allow no more.
+/// Maximum nesting of a set's filter; the filter must also fit within the nesting limit of questions.
 const MAX_FILTER_DEPTH: usize = 6;
 const GLOB_CHARACTERS: [char; 5] = ['*', '?', '{', '}', ','];
 const ONLY_REPOSITORIES: &str = "the query of a set has only `repo:`, `org:`, `topic:`, `fork:`, \
     `archived:`, and `is:` with `public`, `private`, `fork` or `archived`";
 
-/// A fault in a definition.
+/// A validation error in a set's definition.
 #[derive(Debug)]
 pub struct Invalid {
     pub field: &'static str,

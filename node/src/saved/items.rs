@@ -26,7 +26,7 @@ const MAX_TEXT: usize = 200;
 /// Maximum number of people and groups that an item is shared with.
 const MAX_SHARES: usize = 100;
 
-/// The words for a kind of item.
+/// The names that messages, the audit log and metrics use for a kind of item.
 struct Words {
     noun: &'static str,
     not_found: &'static str,
@@ -86,7 +86,7 @@ pub fn full_name(item: &SavedItem) -> String {
     format!("@{}/{}", item.owner, item.name)
 }
 
-/// A sharing that cannot be read counts as private.
+/// Sharing settings that cannot be parsed count as private.
 fn sharing_of(item: &SavedItem) -> Sharing {
     serde_json::from_str(&item.sharing).unwrap_or_default()
 }
@@ -112,8 +112,8 @@ fn not_found(kind: SavedKind, name: &str) -> Problem {
     Problem::new(StatusCode::NOT_FOUND, not_found, detail)
 }
 
-/// Chooses the item that a name means: the caller's own, or else the only one that is shared with
-/// the caller. `candidates` may include other items.
+/// Resolves a name to the caller's own item, or else to the only such item that is shared with the caller. `candidates`
+/// may include unrelated items.
 pub fn choose<'a>(
     kind: SavedKind,
     caller: &Caller,
@@ -140,7 +140,7 @@ pub fn choose<'a>(
     }
 }
 
-/// Reads the items that the names can mean, for [`choose`].
+/// Reads the items that the names may refer to, for [`choose`].
 pub async fn candidates(
     catalog: &Catalog,
     kind: SavedKind,
@@ -355,7 +355,7 @@ impl Items<'_> {
     }
 }
 
-/// Validates a sharing, and returns it as the catalog stores it.
+/// Validates sharing settings, and serialises them for the catalog.
 fn stored(sharing: &Sharing) -> Result<String, Problem> {
     let mut names = sharing.people.iter().chain(&sharing.groups);
     if names.clone().count() > MAX_SHARES || !names.all(|name| is_name(name)) {

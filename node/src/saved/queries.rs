@@ -71,7 +71,7 @@ pub async fn resolve(state: &AppState, caller: &Caller, query: &str) -> Result<S
     checked(text)
 }
 
-/// Makes the error of a lookup an error of the query.
+/// Converts the error of a set lookup to a query error at the set's position.
 fn in_query(problem: &Problem, position: &Range<usize>) -> Problem {
     let detail = format!("{}; quote the term to search for it as text", problem.detail());
     let mut problem = Problem::new(StatusCode::BAD_REQUEST, &problem.body().code, detail);
@@ -88,7 +88,7 @@ fn stored_filter(item: &SavedItem) -> Result<String, Problem> {
     Ok(filter_of(&definition))
 }
 
-/// Checks a resolved query here, because the errors of a search would quote it.
+/// Validates a resolved query before the search does, because the search's errors would quote the resolved text.
 fn checked(text: String) -> Result<String, Problem> {
     let is_structured = |query: Query| {
         !query.alerts.iter().any(|alert| alert.code == AlertCode::LiteralQuery)
@@ -192,7 +192,7 @@ pub fn with_sets(
     }
 }
 
-/// Replaces the parts of a response that quote the resolved query.
+/// Rewrites the parts of a response that quote the resolved query, so that they refer to the typed query.
 fn as_typed(response: &mut SearchResponse, original: Query) {
     let Query { root, alerts, unknown_attributes, .. } = original;
     let is_reported = |message: &str| response.alerts.iter().any(|one| one.message == message);

@@ -124,7 +124,7 @@ pub async fn create(visitor: Visitor, Form(sent): Form<AlertForm>) -> Result<Res
 }
 
 fn refused(problem: Problem, request: &AlertRequest) -> Result<Draft, Problem> {
-    // Errors of the query have the parser's codes, and name no field.
+    // Query errors have the parser's error codes and name no form field.
     let is_of_query = problem.status() == StatusCode::BAD_REQUEST
         && problem.body().parameter.as_deref().is_none_or(|name| name == "q");
     let problem = match is_of_query {
@@ -169,7 +169,7 @@ async fn shown(
         let server = format!("{}/", visitor.state.alerts.server);
         for event in visitor.get::<AlertEventList>(&newest("events")).await?.events {
             let mut summary = Summary::new(&event, usize::MAX);
-            // The visitor may reach the server under another name.
+            // The visitor may reach this server under another host name than its public URL.
             for item in &mut summary.items {
                 if let Some(page) =
                     item.url.strip_prefix(&server).filter(|page| page.starts_with("r/"))

@@ -47,8 +47,7 @@ impl Asset {
     }
 }
 
-/// Sends a file. During an upgrade, a page from one node may ask another node for a version that it
-/// lacks.
+/// Sends an asset. During an upgrade, a page from one node may request a version that this node lacks.
 pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem> {
     let all: &[&Asset] = &[
         &STYLE,

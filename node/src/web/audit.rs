@@ -17,14 +17,14 @@ const LISTED: u64 = 100;
 
 #[derive(Debug, Default, Deserialize)]
 pub struct AuditParameters {
-    /// The number of the record before the page.
+    /// Sequence number of the last record before this page.
     cursor: Option<u64>,
 }
 
 struct Row {
     record: AuditEntry,
     at: String,
-    /// What the caller asked for, such as `Archive repository`.
+    /// The requested operation, such as `Archive repository`.
     change: String,
     url: Option<String>,
 }
@@ -40,7 +40,8 @@ impl From<AuditEntry> for Row {
     }
 }
 
-/// Objects other than repositories and requests name their own kind, as in `credential for example.com`.
+/// Describes an operation. A noun is added only for repositories and requests, because the names of other objects
+/// include their kind, as in `credential for example.com`.
 fn change(action: &str, operation: &str) -> String {
     let (verb, noun) = match (action, operation) {
         (_, "") => return action.to_owned(),
@@ -72,7 +73,8 @@ pub async fn list(
     visitor: Visitor,
     Parameters(wanted): Parameters<AuditParameters>,
 ) -> Result<Response, Problem> {
-    // The API lists records from the oldest, so the ends of the log say where to begin. It checks the permission.
+    // The API lists records oldest first, so the cursor of the newest page is computed from the end of the log. The API
+    // call below checks the permission.
     let chain = visitor.state.manager.catalog().audit_chain(&visitor.caller.tenant).await;
     let chain = chain.unwrap_or_else(|error| {
         tracing::warn!(%error, "the audit page begins with the oldest records");

@@ -1,7 +1,7 @@
-//! Support for a server below a path of its host, such as `https://example.com/search`.
+//! Support for serving under a base path, such as `https://example.com/search`.
 //!
-//! Pages and the API do not use the path. It is removed from requests, unless a proxy has already
-//! done so, and added to the links and redirects of responses.
+//! Handlers never see the base path. This layer removes it from requests, unless a proxy has already done so, and adds
+//! it to the links and redirects of responses.
 
 use std::sync::Arc;
 
@@ -18,8 +18,7 @@ use url::Url;
 
 use crate::config::Config;
 
-/// Attributes that hold links; a tag has at most one. Quotes in untrusted text are escaped, so it
-/// cannot match.
+/// Attributes that hold links; a tag has at most one. Untrusted text cannot match, because its quotes are escaped.
 const LINKS: [&[u8]; 3] = [b" href=\"", b" src=\"", b" action=\""];
 
 /// A path such as `/search`, without a trailing slash.
@@ -97,7 +96,7 @@ fn is_path(link: &[u8]) -> bool {
 /// Prefixes the links of a streamed page with the base path.
 struct Links {
     path: BasePath,
-    /// A tag that continues in the next piece.
+    /// The start of a tag that continues in the next piece of the body.
     begun: Vec<u8>,
 }
 

@@ -10,7 +10,7 @@ use super::{filters, links};
 use crate::api::repos::Repository;
 use crate::http::problem::Problem;
 
-/// Maximum number of listed branches and tags; the filter finds the others.
+/// Maximum number of listed branches and tags. Visitors reach the rest by typing a filter.
 const MAX_LISTED: usize = 50;
 
 struct Branch {
@@ -20,7 +20,7 @@ struct Branch {
     is_default: bool,
 }
 
-/// A filter and the branches that pass it, each with a link to the same page.
+/// The branches that match a filter, each with a link to the current page on that branch.
 #[derive(Template)]
 #[template(path = "branches.html")]
 pub struct Branches {

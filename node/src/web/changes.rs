@@ -11,9 +11,9 @@ use crate::api::change_lines::{name_of, short_commit};
 use crate::api::changes::{Change, LineChange};
 use crate::api::search::{ResultType, SearchResult};
 
-/// Changed lines above and below a match.
+/// Number of changed lines shown above and below a match.
 const CONTEXT: usize = 2;
-/// Bytes of a subject that are shown.
+/// Maximum number of bytes shown of a commit's subject.
 const SUBJECT_BYTES: usize = 300;
 
 /// A commit with its consecutive results.
@@ -38,7 +38,7 @@ pub struct ChangedFile {
     pub is_cut: bool,
 }
 
-/// Returns the query that looks for the same text in the history, if this one is for files.
+/// Converts a search for files to a search for the same text in the history. Returns `None` for other searches.
 pub fn in_history(query: &str) -> Option<String> {
     let mut names = filters(query).into_iter().filter_map(|filter| name_and_value(&filter.text));
     let is_for_files = names.all(|(name, _)| name != "type" && name != "select");
@@ -46,7 +46,7 @@ pub fn in_history(query: &str) -> Option<String> {
     history_kind(&query).map(|_| query)
 }
 
-/// Adds a result to the last commit if it is of the same one, and else to a new one.
+/// Appends a result to the last entry if both have the same commit, and otherwise starts a new entry.
 pub fn add(commits: &mut Vec<CommitHit>, result: &SearchResult, change: &Change, room: &mut Room) {
     if commits.last().is_none_or(|last| last.id != result.commit) {
         commits.push(commit(result, change, room));
@@ -84,7 +84,7 @@ fn file(result: &SearchResult, change: &Change, room: &mut Room) -> ChangedFile 
             LineChange::Added => ("ins", &after),
             LineChange::Removed => ("del", &before),
         };
-        // As in a passage, lines count although they have no match.
+        // `is_passage` keeps changed lines that have no match.
         let snippets = Snippets { page, language, is_passage: true, may_fold: false };
         let (shown, _, lacks_lines) = snippets.chosen(&[chunk], room);
         chunks.extend(shown.into_iter().map(|lines| (class, lines)));

@@ -11,7 +11,6 @@ use super::highlight::{Style, Styles};
 /// Lines per block. A browser lays out a block only when it comes near the viewport.
 const LINES_OF_BLOCK: usize = 200;
 
-/// A match in a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mark {
     pub range: Range<usize>,

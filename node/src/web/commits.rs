@@ -15,13 +15,13 @@ use crate::api::commits::{CommitDetails, CommitList, Divergence};
 use crate::api::repos::Repository;
 use crate::http::problem::Problem;
 
-/// Limits of the parts of a page, in bytes of HTML.
+/// Size limits for the parts of a page, in bytes of HTML.
 const MAX_SUMMARY_BYTES: usize = 1_000;
 const MAX_MESSAGE_BYTES: usize = 24_000;
 const MAX_BRANCH_BYTES: usize = 3_000;
 const MAX_PARENTS: usize = 12;
 const MAX_TITLE_CHARACTERS: usize = 100;
-/// Number of commits above the diff of a comparison.
+/// Number of commits listed above the diff of a comparison.
 const COMPARED_COMMITS: usize = 20;
 const LISTED_COMMITS: usize = 50;
 
@@ -62,7 +62,7 @@ async fn details(visitor: &Visitor, name: &str, revision: &str) -> Result<Commit
     visitor.get(&links::api(name, &format!("/commit?rev={}", links::value(revision)))).await
 }
 
-/// Returns the parameters that name a revision and, unless it is empty, a base.
+/// Returns the URL parameters for a revision and, if it is not empty, a base.
 fn ends(base: &str, revision: &str) -> String {
     match base {
         "" => format!("?rev={}", links::value(revision)),
@@ -81,7 +81,7 @@ fn counted(number: usize, one: &str, several: &str) -> String {
 struct Parent {
     short: String,
     link: String,
-    /// Link to the changes since this parent, for all but the first.
+    /// Link to the diff against this parent; `None` for the first parent.
     changes: Option<String>,
 }
 
@@ -180,7 +180,7 @@ async fn commits(
     let offset =
         wanted.cursor.as_deref().map_or(Ok(0), str::parse).map_err(diff::invalid_cursor)?;
     let found = commit_list(visitor, name, (base, revision), (offset, LISTED_COMMITS)).await?;
-    // Further pages name the commits, since branches move.
+    // Links to later pages use commit ids, since branches move.
     let fixed_base = found.divergence.as_ref().map_or("", |divergence| &divergence.base);
     let fixed = link(name, "commits", (fixed_base, &found.commit));
     let next = found.next_offset.map(|offset| offset.to_string());
@@ -204,7 +204,7 @@ fn or_default<'a>(repository: &'a Repository, revision: &'a str) -> &'a str {
     }
 }
 
-/// Abbreviates a revision that is given as the whole id of its commit.
+/// Abbreviates a revision if it is a full commit id.
 fn short<'a>(revision: &'a str, commit: &str) -> &'a str {
     if revision == commit { text::commit(revision) } else { revision }
 }
@@ -218,14 +218,14 @@ struct Field<'a> {
 }
 
 struct Comparison {
-    /// The number of commits that only the revision has, and of those that only the base has.
+    /// Number of commits that the revision is ahead of the base and, in the next field, behind it.
     ahead: String,
     behind: Option<String>,
     commits: Vec<Row>,
-    /// Link to the list of commits, if this page lacks some.
+    /// Link to the full list of commits, if this page shows only some.
     all: Option<String>,
     is_cut_off: bool,
-    /// The common ancestor and its link, if the diff starts there and not at the base.
+    /// The common ancestor and its link, if the diff starts at that ancestor instead of the base.
     ancestor: Option<(String, String)>,
     diff: DiffPage,
 }

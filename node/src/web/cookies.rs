@@ -1,5 +1,4 @@
-//! Cookies of the sign-in. Scripts cannot read them, and browsers do not send them with forms of
-//! other sites.
+//! Sign-in cookies. Scripts cannot read them, and browsers do not send them with cross-site form submissions.
 
 use axum::http::{HeaderMap, HeaderValue, header};
 
@@ -15,9 +14,9 @@ pub fn is_secure(config: &Config) -> bool {
     config.behind_proxy || config.tls_certificate.0.is_some()
 }
 
-/// With the prefix, browsers accept the cookie only over TLS and from this exact host. Such a
-/// cookie goes to the whole host, so a server below a base path uses another prefix, to hide it
-/// from the host's other servers.
+/// Returns the cookie's name with its security prefix. Browsers accept a `__Host-` cookie only over TLS and from this
+/// exact host, but send it to all paths. A server under a base path therefore uses `__Secure-`, which hides the cookie
+/// from other applications on the host.
 fn full_name(config: &Config, name: &str) -> String {
     match BasePath::of(config) {
         _ if !is_secure(config) => name.to_owned(),

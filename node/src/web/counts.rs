@@ -18,10 +18,10 @@ use crate::http::search::{request_of, search};
 
 /// Time limit for a count. After it, the count is a lower bound.
 const DEADLINE: Duration = Duration::from_secs(2);
-/// Results whose folders are counted. The engine has no facet for folders.
+/// Number of results whose folders are counted here, since the engine has no folder facet.
 const RESULTS_FOR_FOLDERS: u64 = 500;
 
-/// Renders the facets. After a failure they are left out, as the page works without them.
+/// Renders the facets. On failure they are omitted, since the page works without them.
 pub async fn facets(visitor: &Visitor, query: &str) -> String {
     let rendered = async {
         let answer = counted_and_listed(visitor, query, RESULTS_FOR_FOLDERS).await?;
@@ -29,7 +29,7 @@ pub async fn facets(visitor: &Visitor, query: &str) -> String {
         let mut lists = List::all(&narrowed, about(query), &answer);
         for list in &mut lists {
             let Some(wider) = list.wider_query() else { continue };
-            // Without these counts, the list has only the values that are chosen.
+            // If this search fails, the facet lists only the selected values.
             if let Ok(wider) = counted(visitor, &wider).await {
                 list.widen(&wider);
             }

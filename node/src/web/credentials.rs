@@ -18,7 +18,6 @@ use crate::api::credentials::{
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// The outcome of the last form submission.
 struct Outcome {
     is_good: bool,
     text: String,
@@ -41,10 +40,9 @@ impl Outcome {
 /// Credentials per page.
 const LISTED: usize = 100;
 
-/// The form that was sent last.
 #[derive(Default)]
 struct Sent {
-    /// The credential that it is about; empty for a new one.
+    /// Id of the submitted credential; empty for a new one.
     id: String,
     outcome: Option<Outcome>,
     draft: Draft,
@@ -59,12 +57,12 @@ struct CredentialsPage {
     outcome: Option<Outcome>,
     /// The form that adds a credential.
     draft: Draft,
-    /// A credential whose change was refused, with its form.
+    /// Id of the credential whose change was refused; `refused` holds its form.
     refused_id: String,
     refused: Draft,
 }
 
-/// Shows the page with the credential of `sent`, or else the one that begins at `first`.
+/// Renders the page that contains the submitted credential, or else the page that starts at index `first`.
 async fn shown(visitor: &Visitor, first: usize, sent: Sent) -> Result<Response, Problem> {
     let CredentialList { credentials } = visitor.get("/api/v1/credentials").await?;
     let place = credentials.iter().position(|credential| credential.id == sent.id);

@@ -16,28 +16,28 @@ use crate::api::repos::TreeEntry;
 use crate::http::blocking;
 use crate::http::problem::Problem;
 
-/// Limits of the parts of a page, in bytes of HTML.
+/// Size limits for the parts of a page, in bytes of HTML.
 const MAX_DIFF_BYTES: usize = 80_000;
 const MAX_LIST_BYTES: usize = 24_000;
 const MAX_PATH_BYTES: usize = 400;
-/// A file with a longer link gets none.
+/// Longer links to files are omitted.
 const MAX_LINK_BYTES: usize = 2_000;
 /// Bytes of the markup around a file, and around an entry of the list.
 const FILE_MARKUP_BYTES: usize = 400;
 const ENTRY_MARKUP_BYTES: usize = 70;
-/// A file does not begin on a page with less room.
+/// With fewer bytes left on a page, the next file starts on the next page.
 const MIN_ROOM_BYTES: usize = 4_000;
 const FILES_OF_PAGE: usize = 50;
 const LISTED_FILES: usize = 200;
-/// Number of listed files before the first one of a page.
+/// Number of entries in the file list that precede the first file of the page.
 const LISTED_BEFORE: usize = 40;
-/// Time after which the remaining files get simpler colours.
+/// Time after which the remaining files get simpler syntax highlighting.
 const COLOUR_DEADLINE: Duration = Duration::from_millis(600);
 
 pub struct DiffPage {
-    /// The number of files on all pages, with its unit.
+    /// The formatted number of files on all pages.
     pub count: String,
-    /// Added and removed lines, if this page has all.
+    /// Numbers of added and removed lines, if the whole diff fits on this page.
     pub totals: Option<(usize, usize)>,
     pub lacks_files: bool,
     pub lacks_renames: bool,
@@ -200,7 +200,7 @@ fn fitting(
     (files, diff.next_offset.map(|offset| (offset, 0)))
 }
 
-/// Describes a file, without its rows.
+/// Builds the heading of a file, without its rows.
 fn heading(name: &str, diff: &Diff, file: &ChangedFile, number: usize) -> ShownFile {
     let (entry, commit) = match &file.new {
         Some(new) => (Some(new), diff.commit.as_str()),

@@ -1,4 +1,4 @@
-//! A form that was refused: what was typed, and the error beside its field.
+//! A rejected form submission: the entered values, and the error shown beside its field.
 
 use axum::http::StatusCode;
 
@@ -6,7 +6,7 @@ use super::code::message;
 use super::frame::Html;
 use crate::http::problem::Problem;
 
-/// The field that each error code is about.
+/// Maps each form field to the error codes that refer to it.
 const FIELDS_OF_CODES: &[(&str, &[&str])] = &[
     ("name", &["invalid-name", "name-taken", "named-by-forge"]),
     ("branches", &["invalid-branch-glob", "other-branches"]),
@@ -34,10 +34,10 @@ const FIELDS_OF_CODES: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// The default is a form that was not sent yet.
+/// The default value is an empty form that has not been submitted.
 #[derive(Default)]
 pub struct Draft {
-    /// The values of the fields, by the names that the API has for them. A secret's is empty.
+    /// Field values, keyed by the API's field names. Secrets are left empty.
     values: Vec<(&'static str, String)>,
     /// The field with the error; empty if the error is about the whole form.
     field: &'static str,
@@ -45,12 +45,12 @@ pub struct Draft {
 }
 
 impl Draft {
-    /// Returns the problem itself if the form cannot be sent again.
+    /// Builds the form to show again. Fails with the original problem if editing the form cannot fix it.
     pub fn refused(problem: Problem, values: &[(&'static str, &str)]) -> Result<Self, Problem> {
         let body = problem.body();
         let is_about = |field: &&str| {
             body.parameter.as_deref() == Some(*field)
-                // One code stands for all faults of a credential.
+                // All credential errors share one code, so the field is recognised by the message.
                 || (body.code == "invalid-credential" && body.detail.starts_with(&format!("the {field} ")))
                 || FIELDS_OF_CODES
                     .iter()
@@ -61,7 +61,7 @@ impl Draft {
             return Err(problem);
         }
         let field = field.unwrap_or_default();
-        // The label names the field, in other words than the API.
+        // Drop the API's field name from the message; the form's label already names the field.
         let detail = match body.detail.strip_prefix(&format!("`{field}`")) {
             Some(rest) => {
                 rest.strip_prefix(": ").map_or(format!("this value{rest}"), str::to_owned)
@@ -97,7 +97,7 @@ impl Draft {
         })
     }
 
-    /// Returns the error of a field, or with an empty name that of the whole form.
+    /// Returns the error of a field, or of the whole form if `field` is empty.
     pub fn error(&self, field: &str) -> Html {
         let Some((_, text)) = self.error.as_ref().filter(|_| self.field == field) else {
             return Html::default();
@@ -107,7 +107,7 @@ impl Draft {
     }
 }
 
-/// Removes what may be a password or token from a URL. The user of SSH stays.
+/// Removes anything that may be a password or token from a URL. An SSH user name is kept.
 pub fn without_secret(url: &str) -> String {
     let (scheme, rest) = url.split_at(url.find("://").map_or(0, |end| end + "://".len()));
     let rest = match rest.rsplit_once('@') {

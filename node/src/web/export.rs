@@ -23,14 +23,15 @@ use crate::http::related;
 use crate::http::search::request_of;
 
 const MAX_ROWS: usize = 10_000;
-/// No row is added to a file of this size.
+/// No more rows are added once the CSV file reaches this size.
 const MAX_BYTES: usize = 16 << 20;
 const COLUMNS: [&str; 7] = ["repository", "path", "branch", "language", "line", "text", "url"];
 const COLUMNS_OF_HISTORY: [&str; 10] =
     ["repository", "commit", "date", "author", "subject", "path", "change", "line", "text", "url"];
-/// Spreadsheets run a cell that starts with one of these, some also with their full-width forms.
+/// Spreadsheets evaluate a cell as a formula if it starts with one of these characters. Some also accept the full-width
+/// forms.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
-/// Without it, Excel does not read a file as UTF-8.
+/// Excel reads a file as UTF-8 only if it starts with this mark.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
 #[derive(Debug, Deserialize)]
@@ -83,7 +84,7 @@ impl Output for Rows {
 
     fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         let mut table = self.0.lock();
-        // The search goes on when the table is full, as only its answer tells what else is missing.
+        // The search continues after the table is full, because only its final response reports what was skipped.
         if !table.is_full {
             read_results(&ranked).for_each(|result| table.add(&result));
         }
@@ -99,7 +100,7 @@ struct Table {
     rows: usize,
     /// Whether a row was left out.
     is_full: bool,
-    /// Number of files with more matches than a search returns of one.
+    /// Number of files whose matches exceed the search's limit per file.
     cut_files: usize,
 }
 
@@ -140,7 +141,7 @@ impl Table {
         }
     }
 
-    /// Adds a row for each changed line with a match, or else one for the file or the commit.
+    /// Adds a row for each changed line with a match. Without such lines, adds one row for the file or commit.
     fn add_change(&mut self, result: &SearchResult, change: &Change) {
         let url = self.url(&links::commit(&result.repository, &result.commit));
         let Change { committed_at, author, subject, .. } = change;
@@ -173,7 +174,7 @@ impl Table {
         }
     }
 
-    /// Returns the file, and whether it is complete. If not, its last row has the reasons.
+    /// Returns the CSV text and whether it is complete. The last row of an incomplete file gives the reasons.
     fn end(mut self, answer: &SearchAnswer) -> (String, bool) {
         answer.related.iter().for_each(|passage| self.add(passage));
         let mut reasons: Vec<String> =
@@ -214,10 +215,10 @@ fn write_row(cells: &[&str], into: &mut String) {
     into.push_str("\r\n");
 }
 
-/// Writes a cell in quotes and on one line, with an apostrophe before what could be a formula.
+/// Writes a cell in quotes and on one line, with an apostrophe before anything that could be a formula.
 ///
-/// Where the separator of lists is a semicolon, spreadsheets ignore these quotes and start a cell
-/// after each semicolon, so formulas are looked for there too.
+/// In locales whose list separator is a semicolon, spreadsheets ignore these quotes and start a cell after each
+/// semicolon, so the text after a semicolon is escaped too.
 fn write_cell(text: &str, into: &mut String) {
     let is_blank = |character: char| character.is_whitespace() || character.is_control();
     into.push('"');

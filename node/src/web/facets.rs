@@ -20,7 +20,7 @@ const PAGE_BYTES: usize = 36_000;
 const FOLDER_BYTES: usize = 8_000;
 /// Bytes of the markup around a value.
 const VALUE_MARKUP: usize = 110;
-/// The qualifiers that have a list, in the order of the page.
+/// The qualifiers that have a facet, in display order.
 const QUALIFIERS: [&str; 5] = ["repo", "lang", "topic", "author", "updated"];
 
 /// The counted values of a qualifier.
@@ -29,7 +29,7 @@ pub struct List<'q> {
     about: About,
     narrowed: &'q Narrowed,
     values: Vec<(String, Count)>,
-    /// The filter of the query that chooses some of the values.
+    /// The query's filter on this qualifier, if it has one.
     choice: Option<Choice<'q>>,
 }
 
@@ -54,13 +54,13 @@ impl<'q> List<'q> {
         QUALIFIERS.into_iter().map(list).filter(|list| !list.values.is_empty()).collect()
     }
 
-    /// Returns the query that counts the values which are not chosen, if some are.
+    /// Returns the query that also counts the unselected values; `None` if no value is selected.
     pub fn wider_query(&self) -> Option<String> {
         self.choice.as_ref().map(|choice| choice.replaced(&[]))
     }
 
-    /// Adds the values of the answer to [`Self::wider_query`]. Its order is kept, so that values
-    /// stay in their places when they are chosen.
+    /// Adds the values found by [`Self::wider_query`], in that answer's order, so that selecting a value does not move
+    /// it.
     pub fn widen(&mut self, wider: &SearchAnswer) {
         let mut values = values_of(self.qualifier, self.about, wider);
         for (value, count) in self.values.drain(..) {
@@ -100,7 +100,7 @@ impl<'q> List<'q> {
             Some((choice, None)) => choice.replaced(&[&choice.terms[..], &[&*term]].concat()),
             None => self.narrowed.with(&term),
         };
-        // Where values are chosen, the others are excluded already.
+        // Once some values are selected, all others are already excluded.
         let exclude = chosen.is_none().then(|| self.narrowed.with(&format!("-{term}")));
         Value {
             is_chosen: self.is_chosen(name),
@@ -109,7 +109,7 @@ impl<'q> List<'q> {
         }
     }
 
-    /// Lists the chosen values, and the first others that fit into `bytes`.
+    /// Lists the selected values, and as many others as fit into `bytes` of HTML.
     fn facet(&self, bytes: usize) -> Facet {
         let mut facet = Facet { has_boxes: true, ..Facet::new(self.title(), Vec::new()) };
         for (at, (name, count)) in self.values.iter().enumerate() {
@@ -134,7 +134,7 @@ impl<'q> List<'q> {
     }
 }
 
-/// Returns the filter of a choice that names a value.
+/// Returns the term of a choice that selects `value`.
 fn term_of<'q>(choice: &Choice<'q>, value: &str) -> Option<&'q str> {
     choice.terms.iter().copied().find(|term| {
         name_and_value(term).is_some_and(|(name, given)| {
@@ -186,7 +186,7 @@ impl Facet {
 struct Value {
     name: String,
     count: String,
-    /// Chooses the value, or drops it if it is chosen.
+    /// Link that toggles the selection of this value.
     link: String,
     is_chosen: bool,
     exclude: Option<String>,
@@ -214,7 +214,7 @@ impl Value {
 pub struct Facets {
     /// `None` if the query searches for no text.
     matches: Option<String>,
-    /// The count of results, with their unit.
+    /// The formatted number of results, such as `3 files`.
     documents: String,
     facets: Vec<Facet>,
 }
@@ -267,7 +267,7 @@ fn by_folder(query: &str, answer: &SearchAnswer) -> Option<Facet> {
     if !is_of_code || counting(query) != Counting::Documents {
         return None;
     }
-    // A search for symbols lists a file once for each of them.
+    // A symbol search lists a file once per symbol, so remove duplicates.
     let files: BTreeSet<_> = (answer.results.iter())
         .filter(|result| result.path_base64.is_none())
         .map(|result| (&*result.path, &result.repository, &result.object))
@@ -295,7 +295,7 @@ fn by_folder(query: &str, answer: &SearchAnswer) -> Option<Facet> {
     (!facet.values.is_empty()).then_some(facet)
 }
 
-/// Returns the name of one result of a query, and of several.
+/// Returns the singular and plural noun for the results of a query.
 pub fn nouns_of(query: &str) -> (&'static str, &'static str) {
     match history_kind(query) {
         Some(HistoryKind::Diff) => ("changed file", "changed files"),
@@ -304,7 +304,6 @@ pub fn nouns_of(query: &str) -> (&'static str, &'static str) {
     }
 }
 
-/// Formats the count of all results.
 fn results_of(query: &str, answer: &SearchAnswer) -> String {
     let documents = answer.stats.document_count;
     let repositories = match counting(query) {

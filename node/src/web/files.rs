@@ -32,10 +32,10 @@ use crate::http::problem::Problem;
 
 /// Maximum size of a file that is shown as a page.
 const MAX_SHOWN: usize = 8 << 20;
-/// Maximum size of a file that is parsed for its colours. Larger ones get those of the lexer, which
-/// is many times faster.
+/// Maximum size of a file that is parsed for highlighting. Larger files are highlighted by the lexer, which is many
+/// times faster.
 const MAX_PARSED: usize = 64 << 10;
-/// Time limit for parsing; after it, the file gets the colours of the lexer.
+/// Time limit for parsing; after it, the file is highlighted by the lexer.
 const COLOUR_DEADLINE: Duration = Duration::from_millis(400);
 /// Entries of a folder per page.
 const PAGE_ENTRIES: usize = 500;
@@ -45,7 +45,7 @@ pub struct FileParameters {
     #[serde(default)]
     pub rev: String,
     cursor: Option<String>,
-    /// The query whose matches are marked, or the text in the form of a tool.
+    /// The query whose matches are marked, or the input of the file finder or name lookup.
     #[serde(default)]
     pub q: String,
     /// The fragment of a page that the script requests.
@@ -276,7 +276,7 @@ struct FilePage {
     tree: Html,
     finder: Finder,
     matches: Option<Matches>,
-    /// The target of the form that looks up a name, and its revision.
+    /// The action URL of the name lookup form, and the revision that it searches.
     lookup: (String, String),
     code: Option<Html>,
     preview: Preview,
@@ -293,7 +293,6 @@ struct RevisionPage<'a> {
     link: String,
 }
 
-/// Shows a file, optionally with blame.
 async fn file(
     visitor: &Visitor,
     name: &str,

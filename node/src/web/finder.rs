@@ -1,4 +1,4 @@
-//! Finds the files of a revision by some letters of their paths.
+//! Fuzzy file finder: finds the files of a revision by some letters of their paths.
 //!
 //! The index selects the candidates, so the browser never loads the list of all files.
 
@@ -24,19 +24,19 @@ use crate::http::problem::Problem;
 const MAX_LISTED: usize = 40;
 /// Maximum number of paths that one search contributes to the ranking.
 const MAX_CANDIDATES: u64 = 1_000;
-/// Maximum number of typed characters that count, from the end.
+/// Only this many characters at the end of the input are used.
 const MAX_TYPED: usize = 120;
-/// Maximum number of typed words that count.
+/// Further words of the input are ignored.
 const MAX_WORDS: usize = 8;
 
-/// The form, and the files that were found with it.
+/// The finder's form and its results.
 #[derive(Template)]
 #[template(path = "finder.html")]
 pub struct Finder {
     action: String,
     revision: String,
     typed: String,
-    /// Marked paths, with their links.
+    /// Paths with their matched letters marked, each with its link.
     files: Vec<(Html, String)>,
     notes: Vec<String>,
 }
@@ -92,8 +92,8 @@ pub async fn get(
     tool(visitor, &repository, wanted, "Go to file", &finder)
 }
 
-/// Finds the paths that have the letters of each word in order. If these are too many to rank,
-/// narrower searches add those that would rank first.
+/// Finds the paths that contain the letters of each word in order. If there are too many to rank them all, narrower
+/// searches add the paths that are likely to rank first.
 async fn candidates(
     visitor: &Visitor,
     scope: &Scope,

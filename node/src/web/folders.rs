@@ -8,7 +8,8 @@ use super::query::Narrowed;
 /// The start of a filter for a folder.
 const FILTER: &str = "path:^";
 
-/// Counts paths by the folders just below the deepest folder that has them all, most frequent first. Each ends with `/`.
+/// Counts paths by the subfolders of their deepest common folder, most frequent first. Each returned folder ends with
+/// `/`.
 pub fn count<'a>(paths: &[&'a str]) -> Vec<(&'a str, u64)> {
     let Some(first) = paths.first() else { return Vec::new() };
     let ends = first.rmatch_indices('/').map(|(at, _)| at + 1);
@@ -39,7 +40,7 @@ pub fn filter(folder: &str) -> String {
     filter
 }
 
-/// Returns a query with the filter for a folder, which replaces that for a folder above it.
+/// Adds a folder filter to a query, replacing any filter for a parent folder.
 pub fn within(narrowed: &Narrowed, filter: &str) -> String {
     let is_above = |terms: &[&str]| match terms {
         [term] => term.starts_with(FILTER) && term.ends_with('/') && filter.starts_with(term),

@@ -41,7 +41,7 @@ impl askama::filters::HtmlSafe for Html {}
 pub struct Link {
     pub to: &'static str,
     pub name: &'static str,
-    /// Whether it leads to the current page.
+    /// Whether the link points to the current page.
     pub is_here: bool,
 }
 
@@ -52,7 +52,7 @@ pub struct Frame {
     /// The query in the search box.
     pub query: String,
     pub name: Option<String>,
-    /// The tenant and principal, whose recent searches the browser keeps.
+    /// The tenant and principal, under which the browser stores recent searches.
     pub visitor: String,
     pub links: Vec<Link>,
     pub has_search: bool,
@@ -82,7 +82,7 @@ impl Frame {
 }
 
 impl Visitor {
-    /// Returns a frame whose menu has only what the visitor may do.
+    /// Returns a frame whose menu lists only the pages that the visitor may use.
     pub fn frame(&self, title: &str) -> Frame {
         let signs_in = self.has_sign_in();
         let all = [

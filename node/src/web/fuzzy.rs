@@ -4,7 +4,7 @@ use std::ops::Range;
 
 /// Points for a letter that directly follows the previous one.
 const ADJACENT: i32 = 8;
-/// Points for a letter that does not.
+/// Points for a letter that does not directly follow the previous one.
 const GAP: i32 = -3;
 /// Points for a letter at the start of a folder's or file's name.
 const NAME_START: i32 = 8;
@@ -62,9 +62,10 @@ fn letters(path: &str) -> Vec<Letter> {
     path.char_indices().map(letter).collect()
 }
 
-/// Returns the highest score of a word, and the places of its letters.
+/// Returns the highest score of a word, and the positions of its letters.
 fn best(letters: &[Letter], word: &str) -> Option<(i32, Vec<usize>)> {
-    // For each letter of the word and each place: the best score so far, and the previous place.
+    // For each letter of the word and each position in the path: the best score so far, and the position of the
+    // previous letter.
     let mut rows: Vec<Vec<Option<(i32, usize)>>> = Vec::new();
     for wanted in word.chars().map(lower) {
         let mut row = Vec::with_capacity(letters.len());

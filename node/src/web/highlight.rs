@@ -1,3 +1,3 @@
-//! The colours of source code on pages.
+//! Syntax highlighting for pages.
 
 pub use aeterna_syntax::highlight::{Style, Styles, colours, snippet_colours};

@@ -23,7 +23,6 @@ const TOOLTIP_LENGTH: usize = 100;
 const MAX_PERSON_BYTES: usize = 200;
 const MAX_SUMMARY_BYTES: usize = 400;
 
-/// A commit in a list.
 pub struct Row {
     pub link: String,
     pub short: String,
@@ -121,13 +120,14 @@ pub async fn last_change(
     let FileHistory { commits, .. } = visitor.get(&asked).await?;
     let link = match commits.first() {
         Some(commit) => links::commit(name, &commit.id),
-        // The history's page continues the search.
+        // The time limit ended the first page without a commit; the history page lets the visitor continue.
         None => links::path("history", name, path, revision),
     };
     Ok(Redirect::to(&link).into_response())
 }
 
-/// Follows renames, unless the repository's owner runs a release that cannot.
+/// Requests a file's history across renames. Retries without `follow` if the shard's owner runs an older release that
+/// rejects the parameter.
 async fn followed(visitor: &Visitor, asked: &str) -> Result<FileHistory, Problem> {
     match visitor.get(&format!("{asked}&follow=true")).await {
         Err(problem) if problem.body().parameter.as_deref() == Some("follow") => {

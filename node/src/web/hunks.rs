@@ -12,7 +12,7 @@ use super::highlight::{Styles, colours};
 use crate::api::commits::{ChangedFile, Hunk};
 use crate::api::repos::TreeEntry;
 
-/// Longer lines are cut; the file's page has all of them.
+/// Longer lines are truncated; the file's own page shows them in full.
 const MAX_LINE_BYTES: usize = 1_000;
 const MAX_HEADING_BYTES: usize = 80;
 
@@ -31,7 +31,7 @@ struct Version<'a> {
 }
 
 impl<'a> Version<'a> {
-    /// Colours the text as the language of `entry`, if there is one.
+    /// Highlights the text in the language of `entry`, if given.
     fn new(text: Option<&'a str>, entry: Option<&TreeEntry>, stop: &AtomicUsize) -> Self {
         let text = text.unwrap_or_default();
         let language = entry.and_then(|entry| detect(entry.path.as_bytes(), text.as_bytes()));
@@ -41,7 +41,7 @@ impl<'a> Version<'a> {
         Self { text, starts, styles: styles.unwrap_or_default() }
     }
 
-    /// Returns the offset and the text of a line, counted from 1, without its end.
+    /// Returns the offset and text of a 1-based line, without its line ending.
     fn line(&self, number: u32) -> (usize, &'a str) {
         let start = |number: usize| self.starts.get(number).copied().unwrap_or(self.text.len());
         let range = start((number as usize).saturating_sub(1))..start(number as usize);
@@ -65,13 +65,13 @@ impl<'a> Version<'a> {
         if shown < line.len() {
             into.0.push_str(" <i>… (line cut)</i>");
         } else if other == Some(line) && self.text[start + line.len()..].starts_with('\r') {
-            // Only the line's end has changed.
+            // Only the line ending has changed.
             into.0.push_str("<span class=\"hidden-char\">CRLF</span>");
         }
     }
 }
 
-/// Returns the words between the common start and the common end of two lines, unless these have
+/// Returns the range of `line` that differs from `other`, extended to whole words. Returns `None` if the lines have
 /// little in common.
 fn changed_part(line: &str, other: &str) -> Option<Range<usize>> {
     fn common(a: impl Iterator<Item = char>, b: impl Iterator<Item = char>) -> usize {
@@ -96,9 +96,9 @@ fn changed_part(line: &str, other: &str) -> Option<Range<usize>> {
 #[derive(Clone, Copy)]
 enum Row {
     Same(u32, u32),
-    /// The second number is that of the line that replaces it.
+    /// The old line number, and the number of the added line that replaces this line.
     Removed(u32, Option<u32>),
-    /// The second number is that of the line that it replaces.
+    /// The new line number, and the number of the removed line that this line replaces.
     Added(u32, Option<u32>),
     NoLineFeed,
 }
@@ -112,7 +112,7 @@ fn rows_of(hunk: &Hunk) -> Vec<Row> {
         _ => Some(Row::Same(old.next()?, new.next()?)),
     });
     let mut rows: Vec<Row> = rows.collect();
-    // Lines are paired where as many are added as are removed.
+    // Removed and added lines are paired if a change has equally many of each.
     for change in rows.split_mut(|row| matches!(row, Row::Same(..) | Row::NoLineFeed)) {
         let count = change.iter().take_while(|row| matches!(row, Row::Removed(..))).count();
         let (removed, added) = change.split_at_mut(count);
@@ -160,7 +160,7 @@ pub fn rows(
     Rows { html, next: None }
 }
 
-// Writing to a string cannot fail. End tags of rows and cells are optional, and take much room.
+// Writing to a string cannot fail. The optional end tags of rows and cells are omitted to save space.
 
 fn write_header(hunk: &Hunk, link: Option<&str>, into: &mut Html) {
     let Hunk { old_start, old_lines, new_start, new_lines, heading, .. } = hunk;

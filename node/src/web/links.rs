@@ -35,7 +35,6 @@ pub fn sign_in(page: &str) -> String {
     }
 }
 
-/// Adds a cursor to the URL of a list.
 pub fn page_of(list: &str, cursor: Option<&str>) -> String {
     let separator = if list.contains('?') { '&' } else { '?' };
     match cursor {

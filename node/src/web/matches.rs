@@ -42,7 +42,7 @@ pub async fn find(
     };
     let narrowed = Narrowed::new(query).with(&format!("{} {}", scope.filter(), scope::file(path)));
     let search = scope::search(visitor, narrowed, MAX_RESULTS, Some(0));
-    // The page of results, which the summary links to, explains a failure.
+    // The error is not shown here; the summary links to the results page, which explains it.
     let Ok(answer) = search.await else {
         return Some(none("The search failed"));
     };

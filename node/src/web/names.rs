@@ -1,5 +1,5 @@
-//! The definitions and uses of a name in a file. Without its position, both are found by name, the
-//! nearest first.
+//! The definitions and uses of a name in a file. If the request has no position, both are found by a search for the
+//! name, nearest first.
 
 use std::cmp::Reverse;
 
@@ -30,10 +30,10 @@ const MAX_NAME: usize = 200;
 const MAX_DEFINITIONS: usize = 8;
 /// Maximum number of files that one search returns.
 const MAX_FILES: u64 = 20;
-/// The fragment with only the first page of references. The script then asks for the whole panel.
+/// The fragment with only the first page of references, which the script requests before the whole panel.
 const QUICK_PART: &str = "panel";
 
-/// A name, and the file in which it stands.
+/// A name, and the file in which it occurs.
 struct Lookup<'a> {
     visitor: &'a Visitor,
     scope: Scope,
@@ -91,7 +91,7 @@ pub async fn get(
     tool(visitor, &repository, wanted, title, &Panel { searches: lookup.searches(), ..panel })
 }
 
-/// Returns the most certain places.
+/// Returns the results with the highest confidence.
 fn best(found: &Navigation) -> &[Place] {
     let mut groups = found.results.chunk_by(|one, next| one.confidence == next.confidence);
     groups.next().unwrap_or_default()
@@ -114,8 +114,8 @@ impl Lookup<'_> {
         ]
     }
 
-    /// Asks the API about the name at the position of the request. Returns `None` if it has no
-    /// position, or if there is no name in the code, as in a comment.
+    /// Looks up the name at the request's position through the API. Returns `None` if the request has no position, or
+    /// if the position is not on a name, as in a comment.
     async fn at(&self, wanted: &FileParameters, kind: Kind) -> Result<Option<Navigation>, Problem> {
         let (Some(line), Ok(path)) = (wanted.line, str::from_utf8(self.path)) else {
             return Ok(None);
@@ -176,7 +176,7 @@ impl Lookup<'_> {
         Ok(())
     }
 
-    /// Fills the panel with all that has the name.
+    /// Fills the panel with all definitions and uses of the name, found by text search.
     async fn by_name(&self, repository: &Repository, panel: &mut Panel) -> Result<(), Problem> {
         let ((mut definitions, gap), ()) =
             tokio::try_join!(self.definitions(MAX_DEFINITIONS + 1), self.uses(panel))?;
@@ -207,8 +207,8 @@ impl Lookup<'_> {
         [format!("{all} {file}"), format!("{all} {} -{file}", scope::neighbours(self.path)), all]
     }
 
-    /// Returns the nearest definitions, and why some may be missing. The search widens until it has
-    /// `enough`, and to other repositories only if this one has none.
+    /// Returns the nearest definitions, and why some may be missing. The search widens until it has found `enough`.
+    /// Other repositories are searched only if this one has no definition.
     async fn definitions(
         &self,
         enough: usize,
@@ -288,7 +288,8 @@ impl Lookup<'_> {
         Ok(())
     }
 
-    /// Sorts by file, folder, language and common parent folders. The sort keeps the order of rank.
+    /// Sorts results by proximity: same file, same folder, same language, then most shared parent folders. Ties keep
+    /// their rank order.
     fn nearest_first(&self, mut results: Vec<SearchResult>) -> Vec<SearchResult> {
         let here = String::from_utf8_lossy(self.path);
         let folder = |path: &str| path.rsplit_once('/').map_or("", |(folder, _)| folder).to_owned();

@@ -1,4 +1,4 @@
-//! Prefers the lines that have several words as one phrase to the lines with any of them.
+//! Shows the results for several words as one phrase, if there are any, instead of the results for the separate words.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::http::AppState;
 use crate::http::answer::Collected;
 use crate::http::search::of_one_kind;
 
-/// Files with the words apart are counted up to this number.
+/// Files that contain all the words are counted up to this number.
 const MAX_COUNTED: usize = 100;
 /// Time limit for each of the two searches. After it, a count is a lower bound.
 const TIME_LIMIT: Duration = Duration::from_secs(2);

@@ -8,7 +8,7 @@ use super::{filters, links, signature, text};
 use crate::api::navigation::{Confidence, Navigation, Place};
 use crate::api::search::{Count, Relation};
 
-/// Maximum number of listed uses, in all files of a group and in one.
+/// Maximum number of listed uses per group and, below, per file.
 pub const MAX_USES: usize = 200;
 pub const MAX_USES_OF_FILE: usize = 40;
 /// Maximum number of lines shown of a hover text.
@@ -17,7 +17,7 @@ const MAX_HOVER_LINES: usize = 16;
 pub struct Definition {
     /// Such as `method of Cart`.
     pub kind: String,
-    /// The path and line, after the repository if that is another one.
+    /// The path and line, prefixed with the repository if it is not the current one.
     pub place: String,
     pub link: String,
     pub signature: Html,
@@ -31,7 +31,7 @@ pub struct Uses {
     pub has_more: bool,
 }
 
-/// The uses of one confidence.
+/// The uses that have the same confidence.
 pub struct Group {
     pub title: &'static str,
     pub total: String,
@@ -64,7 +64,7 @@ pub struct Panel {
     pub implementations: Vec<Definition>,
     pub has_more_implementations: bool,
     pub groups: Vec<Group>,
-    /// Whether more files have the name, and whether the script is about to load some of them.
+    /// Whether more files contain the name and, below, whether the script is about to load some of them.
     pub has_more_files: bool,
     pub is_pending: bool,
     pub notes: Vec<String>,
@@ -72,10 +72,10 @@ pub struct Panel {
     pub searches: Vec<(&'static str, String)>,
 }
 
-/// The page from which places are linked.
+/// The file page on which the lookup started.
 pub struct Origin<'a> {
     pub repository: &'a str,
-    /// The revision in its address, and its file.
+    /// The revision as given in the page's URL.
     pub revision: &'a str,
     pub path: &'a str,
     /// The revision in links to other files of the repository.
@@ -83,7 +83,7 @@ pub struct Origin<'a> {
 }
 
 impl Origin<'_> {
-    /// Returns the title and the page of a place's file.
+    /// Returns the title and URL of a result's file.
     fn file(&self, place: &Place) -> (String, String) {
         let (title, revision) = match (place.repository == self.repository, place.path == self.path)
         {

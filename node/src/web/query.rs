@@ -73,7 +73,7 @@ impl Narrowed {
 
     /// Returns the filters of the query that are not negated.
     pub fn choices(&self) -> Vec<Choice<'_>> {
-        // Parentheses would be text.
+        // With `patterntype:phrase`, parentheses would be searched as text.
         if self.query.to_ascii_lowercase().contains("patterntype:phrase") {
             return Vec::new();
         }
@@ -103,7 +103,7 @@ pub fn filter(name: &str, value: &str) -> String {
     format!("{name}:\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// Returns the qualifier of a filter by its main name, and its value without quotes.
+/// Returns a filter's canonical qualifier name and its unquoted value.
 pub fn name_and_value(filter: &str) -> Option<(String, String)> {
     let (name, value) = filter.split_once(':')?;
     let name = match name.to_ascii_lowercase().as_str() {
@@ -119,7 +119,7 @@ pub fn name_and_value(filter: &str) -> Option<(String, String)> {
     Some((name, quoted.replace("\\\"", "\"").replace("\\\\", "\\")))
 }
 
-/// Filters of which one must hold for the whole query: `lang:Go`, or `(lang:Go OR lang:C)`.
+/// Alternative filters that apply to the whole query: `lang:Go`, or `(lang:Go OR lang:C)`.
 pub struct Choice<'q> {
     query: &'q str,
     place: Range<usize>,
@@ -127,7 +127,7 @@ pub struct Choice<'q> {
 }
 
 impl Choice<'_> {
-    /// Returns the query with other filters, or none, in the place of these.
+    /// Returns the query with these filters replaced by `terms`, which may be empty.
     pub fn replaced(&self, terms: &[&str]) -> String {
         let instead = match terms {
             [] | [_] => terms.concat(),
@@ -163,7 +163,7 @@ fn choices(query: &str) -> Vec<Choice<'_>> {
     .collect()
 }
 
-/// Returns the filters of a word that is one filter, or several with `OR` in parentheses.
+/// Returns the filters in a word that is either one filter or a parenthesised `OR` of filters.
 fn alternatives(word: &str) -> Option<Vec<&str>> {
     let Some(inner) = word.strip_prefix('(').and_then(|word| word.strip_suffix(')')) else {
         return is_filter(word).then(|| vec![word]);
@@ -191,14 +191,14 @@ pub fn filters(query: &str) -> Vec<Filter> {
     filters
 }
 
-/// Returns the query without a setting such as `case:yes`, if it has it.
+/// Returns the query without a setting such as `case:yes`; `None` if the query lacks the setting.
 pub fn without(query: &str, setting: &str) -> Option<String> {
     let is_it = |place: &Range<usize>| query[place.clone()].eq_ignore_ascii_case(setting);
     let place = words(query).into_iter().find(is_it)?;
     Some(Choice { query, place, terms: Vec::new() }.replaced(&[]))
 }
 
-/// Returns the words of a query that are no filters.
+/// Returns the words of a query that are not filters.
 pub fn terms(query: &str) -> Vec<&str> {
     let all = words(query).into_iter().map(|place| &query[place]);
     all.filter(|word| alternatives(word).is_none()).collect()
@@ -215,11 +215,11 @@ pub fn scope(query: &str) -> String {
     all.map(|choice| &query[choice.place]).collect::<Vec<_>>().join(" ")
 }
 
-/// What the count of documents in an answer counts, and what its results are.
+/// The units of an answer's document count and of its results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Counting {
     Documents,
-    /// `type:repo`: both are repositories.
+    /// `type:repo`: the count and the results are both repositories.
     Repositories,
     /// `select:repo`: the results are the repositories of the counted documents.
     DocumentsOfRepositories,

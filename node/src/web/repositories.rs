@@ -37,7 +37,6 @@ pub struct ListParameters {
 
 /// A repository, formatted for lists and for its own pages.
 pub struct RepositoryView {
-    /// Link to its overview.
     pub link: String,
     pub about: Repository,
     /// Branch names with their commits.
@@ -83,12 +82,12 @@ impl RepositoryView {
         }
     }
 
-    /// Returns whether it is archived or being archived.
+    /// Also true while archiving is in progress.
     pub fn is_archived(&self) -> bool {
         matches!(&*self.about.state, "archiving" | "archived")
     }
 
-    /// Returns whether its state will change without user action.
+    /// Returns whether the repository's state will change without user action.
     pub fn is_busy(&self) -> bool {
         self.about.progress.is_some()
             || matches!(
@@ -234,7 +233,7 @@ struct Overview {
     pages: Pages,
 }
 
-/// Maximum number of listed branches; the others are in the menu of each file.
+/// Maximum number of listed branches. The branch menu of a file's page offers the rest.
 const MAX_BRANCHES: usize = 100;
 
 pub async fn overview(visitor: &Visitor, name: &str) -> Result<Response, Problem> {

@@ -12,13 +12,13 @@ use super::{links, text};
 use crate::api::bytes_of;
 use crate::api::search::{Count, ForgePage, Relation, ResultType, SearchResult};
 
-/// Lines that each file may have, however many files a page has.
+/// Minimum number of lines allotted to each file, regardless of the number of files on the page.
 const FILE_LINES: usize = 12;
 /// Lines per page, shared by its files: few enough to render at each keystroke.
 const PAGE_LINES: usize = 360;
-/// Bytes of HTML for the results of a page. With the facets and the frame, it stays below 150 KB.
+/// Bytes of HTML for the results of a page. With the facets and the frame, a page stays below 150 KB.
 pub const PAGE_BYTES: usize = 100_000;
-/// Bytes of lines that each file may have while the page has any left.
+/// Minimum number of bytes allotted to the lines of each file, as long as the page has space left.
 const FILE_BYTES: usize = 1_500;
 /// Bytes of the markup around a file's lines, without names and the query.
 const HEADING_BYTES: usize = 480;
@@ -31,7 +31,7 @@ pub struct Group {
     pub link: String,
     /// The description from the forge, in searches for repositories.
     pub description: Option<String>,
-    /// The number of its matching files and a link to them, in searches for repositories.
+    /// In searches for repositories: the number of matching files, and a link to them.
     pub matching: Option<(String, String)>,
     pub files: Vec<Hit>,
     pub commits: Vec<CommitHit>,
@@ -46,13 +46,12 @@ pub struct Hit {
     pub path: Html,
     /// Language, number of matches and branches.
     pub about: Vec<String>,
-    /// The commit from which the script reads more lines; empty if the result is no file.
+    /// The commit from which the script reads more lines; empty if the result is not a file.
     pub commit: String,
     /// Link to the commit that last changed the file, if the query is about that change.
     pub last_change: Option<String>,
-    /// The visible chunks.
     pub chunks: Vec<Vec<Line>>,
-    /// The folded chunks.
+    /// The chunks that are hidden until the file is unfolded.
     pub more: Vec<Vec<Line>>,
     /// Whether the file has more lines than the page shows.
     pub is_cut: bool,
@@ -60,7 +59,7 @@ pub struct Hit {
     pub all: Option<String>,
 }
 
-/// Groups consecutive results by repository, in rank order. Their HTML takes about `bytes` at most.
+/// Groups consecutive results by repository, in rank order, in about `bytes` of HTML at most.
 pub fn groups(query: &str, results: Vec<SearchResult>, bytes: usize) -> Vec<Group> {
     group(query, results, bytes, false)
 }
@@ -117,7 +116,7 @@ fn matching(query: &str, result: &SearchResult) -> Option<(String, String)> {
     Some((text::counted(count, one, several), links::search(&query)))
 }
 
-/// Prepares a file whose lines fit the room. `narrowed` is the query if the page has other files.
+/// Prepares a file with as many lines as fit. `narrowed` is given if the page also has other files.
 fn hit(
     result: &SearchResult,
     query: &str,

@@ -20,7 +20,7 @@ use crate::api::saved::{
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// The addresses and words of one of the two lists.
+/// The URLs and labels that differ between sets and saved searches.
 #[derive(Clone, Copy)]
 struct Kind {
     page: &'static str,
@@ -55,12 +55,11 @@ impl Kind {
     }
 }
 
-/// A row of a list.
 pub struct Entry {
     pub summary: SavedSummary,
     /// The saved query, or the term that selects the set.
     pub query: String,
-    /// The address of the results, or of the set's members.
+    /// Link to the search's results, or to the set's members.
     pub link: String,
     is_default: bool,
 }
@@ -114,7 +113,7 @@ pub async fn list_sets(visitor: Visitor) -> Result<Response, Problem> {
     list(&visitor, SETS, repository_sets(&visitor).await?)
 }
 
-/// The form for both kinds of item.
+/// The fields of the form for a set or a saved search.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct Fields {

@@ -17,7 +17,7 @@ pub struct Scope {
     pub repository: String,
     /// The name of the branch or tag.
     pub revision: String,
-    /// Whether this is the default branch in place of a commit that is not indexed.
+    /// Whether the default branch is searched because the requested commit is not indexed.
     pub is_substitute: bool,
 }
 
@@ -72,8 +72,8 @@ pub fn literal(bytes: &[u8]) -> String {
     pattern
 }
 
-/// Returns the first `files` results, with `context` lines around matches; without content if that
-/// is `None`.
+/// Returns the first `files` results, with `context` lines around matches. If `context` is `None`, results have no
+/// content.
 pub async fn search(
     visitor: &Visitor,
     query: String,

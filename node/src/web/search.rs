@@ -51,17 +51,17 @@ const MATCHES: usize = 100;
 const LISTED_REPOSITORIES: u32 = 12;
 /// Maximum number of saved searches on the start page.
 const LISTED_SEARCHES: usize = 8;
-/// Changes that are shown on a page without results, and the time to find them.
+/// Number of changes shown on a page without results and, below, the time limit for finding them.
 const CHANGES: usize = 3;
 const HISTORY_DEADLINE: Duration = Duration::from_secs(2);
-/// Plain words from which a page with many matches offers to ask them as a question.
+/// Minimum number of plain words for which a page with many matches offers to search them as a question.
 const QUESTION_WORDS: usize = 4;
-/// Words of English sentences that nearly every long file contains, at least as parts of words.
+/// Common English words that nearly every long file contains, at least as parts of words.
 const COMMON_WORDS: &[&str] = &[
     "a", "an", "are", "can", "do", "does", "for", "how", "in", "is", "it", "of", "on", "the", "to",
     "what", "when", "where", "which", "why",
 ];
-/// Alerts that a query with an open quote, an open parenthesis or a qualifier without a value gets.
+/// Alerts that an unfinished query causes: an open quote, an open parenthesis, or a qualifier without a value.
 const HALF_TYPED: [AlertCode; 2] = [AlertCode::LiteralQuery, AlertCode::LooksLikeQualifier];
 /// The template's placeholder for the facets.
 const FACETS_PLACEHOLDER: &str = "<!--facets-->";
@@ -85,7 +85,7 @@ enum Fragment {
 /// An alert or error about the query, with a suggested rewrite.
 struct Advice {
     message: Html,
-    /// The query before, in and after the range that it refers to.
+    /// The parts of the query before, in and after the range that the advice refers to.
     query: Option<[String; 3]>,
     rewrite: Option<(String, String)>,
 }
@@ -100,21 +100,21 @@ struct Results {
     switches: Vec<Switch>,
     total: String,
     groups: Vec<Group>,
-    /// The heading behind which the groups are folded, if they match a question by accident.
+    /// The heading under which the results are folded, if the query is a question and they match only by accident.
     folded: Option<String>,
     /// A link to all results as CSV.
     export: Option<String>,
     /// The query as a URL parameter, for the links that save it.
     saving: String,
-    /// Whether the query may be half typed. The script then waits for a pause before it shows this.
+    /// Whether the query may be unfinished. The script then shows these results only after a pause in typing.
     is_doubtful: bool,
     pages: Pages,
     nothing: Option<Nothing>,
-    /// A link to the corrected query, and its text, if these are its results.
+    /// If the results are for a corrected query: a link to that query, and its text.
     corrected: Option<(String, String)>,
-    /// If these are the results of a phrase: the count of files with its words, and a link to them.
+    /// If the results are for a phrase: the number of files that contain all its words, and a link to those files.
     apart: Option<(String, String)>,
-    /// A link that asks the query as a question, if it reads like one and has no related results.
+    /// A link that searches the query as a question, if the query reads like a question and has no related results.
     as_question: Option<String>,
     related: Option<Related>,
     /// The query that the facets count; `None` if the page has no facets.
@@ -124,7 +124,7 @@ struct Results {
 /// The best files for a question.
 struct Related {
     groups: Vec<Group>,
-    /// A link to more of them; `None` if they are the page's own results.
+    /// A link to more related results; `None` if they are the page's main results.
     more: Option<String>,
 }
 
@@ -132,7 +132,7 @@ struct Related {
 struct Nothing {
     /// Counts of matching documents of other kinds, with links.
     others: Vec<(String, String)>,
-    /// Queries without one of the filters, with links.
+    /// Variants of the query with one filter removed, each with a link.
     fewer: Vec<(String, String)>,
     history: Option<InHistory>,
     /// The name of the searched kind of document.
@@ -140,10 +140,10 @@ struct Nothing {
     searched: Searched,
 }
 
-/// The newest changes with a text that no file has.
+/// The newest commits that added or removed a text that no current file contains.
 struct InHistory {
     groups: Vec<Group>,
-    /// A link to all of them.
+    /// A link to all such commits.
     all: String,
 }
 
@@ -221,7 +221,7 @@ pub async fn search(
     Ok(html(Body::from_stream(parts.map(Ok::<_, Infallible>))))
 }
 
-/// Returns a page of results: those of the phrase, if the words occur as one.
+/// Returns a page of results. If the query's words occur as a phrase, returns the results for that phrase.
 async fn found(
     visitor: &Visitor,
     search: &Search,
@@ -359,7 +359,7 @@ async fn nothing(visitor: &Visitor, query: &str) -> Result<Nothing, Problem> {
     })
 }
 
-/// Looks for the commits that added or removed what a query does not find. The page works without them.
+/// Searches the history for a query without results. Failures are ignored, since the page works without these commits.
 async fn history(visitor: &Visitor, query: &str) -> Option<InHistory> {
     let query = in_history(query)?;
     let parameters = SearchParameters { q: query.clone(), ..SearchParameters::default() };

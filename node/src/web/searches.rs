@@ -10,7 +10,7 @@ use crate::http::AppState;
 use crate::http::problem::Problem;
 use crate::http::search::start;
 
-/// Runs searches on a blocking thread as one search, within the limits of the caller.
+/// Runs several searches on a blocking thread. They count as one search against the caller's limits.
 pub async fn within_limits<T: Send + 'static>(
     visitor: &Visitor,
     request: SearchRequest,

@@ -96,7 +96,7 @@ pub struct TokenForm {
     to: String,
 }
 
-/// Signs in with an API token or the administrator token. The session ends with the token.
+/// Signs in with an API token or the administrator token. The session ends when the token expires or is revoked.
 pub async fn with_token(
     State(state): State<Arc<AppState>>,
     Form(form): Form<TokenForm>,
@@ -140,7 +140,7 @@ pub fn public_url(state: &AppState, headers: &HeaderMap, page: &str) -> Result<U
         None => {
             let scheme = if cookies::is_secure(&state.config) { "https" } else { "http" };
             let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
-            // HTTP/2 requests have no Host header.
+            // An HTTP/2 request may have no `Host` header.
             format!("{scheme}://{}", host.unwrap_or_default())
         }
     };

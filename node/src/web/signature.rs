@@ -4,7 +4,7 @@ use super::code::{Code, Mark};
 use super::frame::Html;
 use super::highlight::{Style, snippet_colours};
 
-/// Lines above and below a definition in which its comment and its parameters are looked for.
+/// Number of lines above and below a definition that are searched for its comment and parameters.
 pub const CONTEXT: u64 = 8;
 /// Maximum number of bytes shown of a line.
 const MAX_LINE: usize = 160;

@@ -8,9 +8,9 @@ use super::highlight::snippet_colours;
 use crate::api::bytes_of;
 use crate::api::search::{Chunk, Symbol};
 
-/// Chunks of a file that are visible before it is unfolded.
+/// Number of chunks shown before a file is unfolded.
 pub const SHOWN_CHUNKS: usize = 4;
-/// Lines of a file that are visible before it is unfolded.
+/// Number of lines shown before a file is unfolded.
 const SHOWN_LINES: usize = 12;
 /// Maximum number of bytes shown of a line.
 const LINE_BYTES: usize = 400;
@@ -22,7 +22,7 @@ const CHUNK_MARKUP: usize = 32;
 
 pub struct Line {
     pub number: u64,
-    /// Link to the line on the file's page. Only lines with a match have it in their markup.
+    /// Link to the line on the file's page. It is rendered only for lines with a match.
     pub link: String,
     pub code: Html,
     pub is_match: bool,
@@ -41,7 +41,7 @@ impl Line {
     }
 }
 
-/// The lines and the bytes of HTML that are left for a file.
+/// The remaining budget of a file, in lines and in bytes of HTML.
 pub struct Room {
     pub lines: usize,
     pub bytes: usize,
@@ -70,7 +70,7 @@ pub struct Snippets<'a> {
     /// Link to the file's page.
     pub page: &'a str,
     pub language: &'a str,
-    /// Whether every line counts, and not only those with a match.
+    /// Whether lines without a match are shown too, and not only as context.
     pub is_passage: bool,
     pub may_fold: bool,
 }
@@ -116,7 +116,7 @@ impl Snippets<'_> {
         (chunks, more, is_cut)
     }
 
-    /// Splits off the lines that follow the first `place`. Context stays with its match.
+    /// Splits off the lines after the first `place` lines. Context lines stay with their match.
     fn fold(&self, lines: &mut Vec<Line>, place: usize) -> Vec<Line> {
         if place >= lines.len() {
             return Vec::new();
@@ -189,7 +189,7 @@ fn marks(chunk: &Chunk) -> Vec<Mark> {
     marks.collect()
 }
 
-/// Returns the bytes of a line that are shown: all of a short one, else those around `first_match`.
+/// Returns the range of a line to show: the whole line if it is short, otherwise the part around `first_match`.
 fn shown_part(line: &[u8], first_match: usize) -> Range<usize> {
     let latest = line.len().saturating_sub(LINE_BYTES);
     let start = first_match.saturating_sub(LEADING_BYTES).min(latest);

@@ -32,14 +32,13 @@ use crate::http::search::{of_one_kind, request_of};
 const MAX_SUGGESTIONS: usize = 8;
 /// Maximum numbers of saved searches, definitions, files and repositories for a plain word.
 const OF_PLAIN_WORD: [usize; 4] = [2, 3, 2, 2];
-/// Characters from which a name is looked up. The index cannot narrow the search for fewer.
+/// Minimum number of typed characters for a name lookup. The index cannot narrow a search with fewer.
 const MIN_CHARACTERS: usize = 3;
-/// Results among which suggestions are chosen.
+/// Number of results from which suggestions are chosen.
 const CANDIDATES: usize = 20;
-/// Time limit for each search. After it, the suggestions are what was found so far.
+/// Time limit for each search. After it, the results found so far are used.
 const DEADLINE: Duration = Duration::from_secs(2);
 
-/// Qualifiers with their descriptions.
 const QUALIFIERS: &[(&str, &str)] = &[
     ("repo:", "a repository, such as owner/name"),
     ("lang:", "a language"),
@@ -140,7 +139,7 @@ pub async fn suggest(
         }
         None => qualifiers(QUALIFIERS, word),
     };
-    // A list of names would hide the results of a sentence while it is typed.
+    // Names are suggested only for the first word; later, the list would cover the results while a sentence is typed.
     if before.is_empty() && !word.contains(':') && terms(&typed.q).is_empty() {
         found.extend(names.of_plain_word(word).await?);
     }
@@ -172,8 +171,7 @@ fn begins(qualifier: &str, name: &str, typed: &str) -> bool {
     name.to_lowercase().starts_with(typed) || qualifier == "lang" && is_alias()
 }
 
-/// Suggests the values that start with the typed text, then those that contain it. Each group
-/// keeps its order.
+/// Suggests the values that start with the typed text, then the values that contain it. Both groups keep their order.
 fn counted_values(qualifier: &str, values: Vec<(String, Count)>, typed: &str) -> Vec<Suggestion> {
     let typed = typed.to_lowercase();
     let (first, others): (Vec<_>, Vec<_>) =
@@ -243,7 +241,7 @@ impl Names<'_> {
         Ok(all.filter(|entry| entry.summary.name.contains(&typed)).map(suggestion).collect())
     }
 
-    /// Searches within the scope. Returns `None` if that makes no valid query, as while typing.
+    /// Searches within the scope. Returns `None` if the resulting query is invalid, which is common while typing.
     async fn search(&self, query: &str, facets: bool) -> Result<Option<SearchAnswer>, Problem> {
         let Visitor { state, caller, .. } = self.visitor;
         let parameters = SearchParameters {
@@ -279,7 +277,7 @@ impl Names<'_> {
     async fn frequent(&self, qualifier: &str, typed: &str) -> Result<Vec<Suggestion>, Problem> {
         let Some(answer) = self.search("type:path", true).await? else { return Ok(Vec::new()) };
         let mut values = values_of(qualifier, About::Code, &answer);
-        // A search that ran out of time has not seen the rare languages.
+        // A search that timed out may have missed rare languages.
         if qualifier == "lang" && answer.stats.document_count.relation == Relation::Gte {
             let seen: BTreeSet<String> = values.iter().map(|(name, _)| name.clone()).collect();
             let unseen = Language::all().map(Language::name).filter(|name| !seen.contains(*name));
@@ -292,7 +290,7 @@ impl Names<'_> {
     async fn definitions(&self, name: &str) -> Result<Vec<Suggestion>, Problem> {
         let query = format!("type:symbol {}", filter("sym", name));
         let (mut results, typed) = (self.results(&query, name).await?, name.to_lowercase());
-        // The whole name comes first, then names that start with it.
+        // An exact match comes first, then names that start with the typed text.
         results.sort_by_cached_key(|result| {
             let found = result.symbol.as_ref().map(|symbol| symbol.name.to_lowercase());
             let found = found.unwrap_or_default();

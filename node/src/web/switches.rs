@@ -20,7 +20,7 @@ pub fn switches(query: &str) -> Vec<Switch> {
     let (narrowed, lower) = (Narrowed::new(query), query.to_ascii_lowercase());
     let all = [
         ("Match case", "case:yes", narrowed.with("case:yes")),
-        // The text is left as it is: in quotes, it would be no regular expression.
+        // The text is not quoted, because quoted text would not be read as a regular expression.
         ("Regex", "patterntype:regexp", format!("{} patterntype:regexp", query.trim())),
         ("No tests", "-path:test", narrowed.with("-path:test")),
     ];

@@ -92,7 +92,7 @@ pub struct TokenForm {
 pub async fn create(visitor: Visitor, Form(form): Form<TokenForm>) -> Result<Response, Problem> {
     let request = TokenRequest {
         description: form.description.clone(),
-        // The API refuses 0, and names the numbers that it takes.
+        // Invalid input becomes 0, which the API refuses with a message that gives the valid range.
         expires_in_days: Some(form.days.trim().parse().unwrap_or(0)),
         ..TokenRequest::default()
     };

@@ -12,7 +12,7 @@ use crate::http::problem::Problem;
 
 /// Maximum number of open folders on a page.
 const MAX_DEPTH: usize = 16;
-/// Entries of an open folder on a page: those around the current path.
+/// Number of entries shown of an open folder, around the current path.
 const SHOWN_ENTRIES: usize = 60;
 /// Maximum number of entries of a folder that the script loads.
 const MAX_LOADED: usize = 2_000;
@@ -24,14 +24,14 @@ const CONCURRENT_FOLDERS: usize = 4;
 #[template(path = "tree_level.html")]
 struct Level {
     entries: Vec<FolderEntry>,
-    /// Link to the entry on the way to the current page.
+    /// Link to the entry that contains the current page.
     open: String,
     is_current: bool,
     /// The level below the open entry.
     below: Html,
     /// Link to the folder's own page.
     link: String,
-    /// Numbers of the entries that are left out.
+    /// Number of entries omitted before and, below, after the shown ones.
     before: usize,
     after: usize,
 }
@@ -50,8 +50,8 @@ impl Level {
     }
 }
 
-/// Renders the tree with the folders down to `path` open. After a failure, the reason replaces the
-/// tree, as the page is useful without it.
+/// Renders the tree with all folders down to `path` open. On failure, renders the error message instead, since the page
+/// is useful without the tree.
 pub async fn beside(
     visitor: &Visitor,
     name: &str,

@@ -29,8 +29,8 @@ pub async fn of(
     link(kind, &url, commit, path)
 }
 
-/// Returns the kind of the connected forge at a URL's host. A URL from SSH gets the forge's scheme,
-/// port and base path.
+/// Returns the kind of the connected forge at a URL's host. An SSH URL is rewritten to the forge's scheme, port and
+/// base path.
 async fn connected(visitor: &Visitor, url: &mut Url, is_web: bool) -> Option<Kind> {
     let connections = visitor.state.manager.catalog().connections(Some(&visitor.caller.tenant));
     let connections = connections.await.inspect_err(|error| {

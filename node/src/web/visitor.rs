@@ -25,14 +25,12 @@ use crate::http::in_process::InProcess;
 use crate::http::problem::Problem;
 use crate::telemetry::request::current;
 
-/// The shared state of all pages.
 #[derive(Clone)]
 pub struct PageState {
     pub api: Router,
     pub state: Arc<AppState>,
 }
 
-/// The caller of a page, on whose behalf the page calls the API.
 #[derive(Clone)]
 pub struct Visitor {
     pub caller: Arc<Caller>,

@@ -29,7 +29,7 @@ use crate::http::repos::{NoParameters, limit_of};
 /// Time for which a test waits for its deliveries, and the interval at which it reads them.
 const TEST_TIMEOUT: Duration = SEND_TIMEOUT.saturating_add(Duration::from_secs(2));
 const TEST_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Number of the newest deliveries among which a test looks for its own.
+/// Number of recent deliveries that are searched for the deliveries of a test message.
 const TEST_DELIVERIES: u32 = 200;
 
 #[derive(Debug, Deserialize, IntoParams)]

@@ -1,5 +1,5 @@
-//! `/api/v1/alerts`. People manage their own alerts. Those who manage everyone's tokens can also
-//! list, pause and remove everyone's alerts, but not read their events.
+//! `/api/v1/alerts`. People manage their own alerts. Callers with `ManageTokens` can also list, pause and remove
+//! everyone's alerts, but not read their events.
 
 mod create;
 mod events;
@@ -30,7 +30,7 @@ use crate::api::alerts::{Alert, AlertList};
 use crate::api::problem::ProblemBody;
 use crate::evaluation::check_query;
 
-/// The action in the audit log. Policies do not know it.
+/// The action name in the audit log. It is not an action that policies can name.
 const AUDITED_AS: &str = "ManageAlerts";
 
 #[derive(Debug, Deserialize, IntoParams)]

@@ -1,7 +1,7 @@
 //! The files that may refer to a name, in the order in which pages of references read them.
 //!
-//! The list grows by searches as it is read. A later page repeats these searches, which take far
-//! less time than parsing the files, so a cursor is only a position in the list.
+//! The list is filled lazily by searches. A later page repeats these searches, which take far less time than parsing
+//! the files, so a cursor is only a position in the list.
 
 use std::collections::{HashSet, VecDeque};
 use std::fmt;
@@ -16,7 +16,7 @@ use super::workspace::{HOME, Workspace};
 const MAX_FILES: usize = 5_000;
 const FILES_OF_SEARCH: usize = 50;
 
-/// The number of files on earlier pages, with a digest that shows whether they are still the same.
+/// The number of files on earlier pages, with a digest that detects changes to those files.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Cursor {
     pub files: usize,
@@ -41,7 +41,7 @@ impl FromStr for Cursor {
 
 enum Step {
     Files(Vec<FileId>),
-    /// If the query has more than one page, the results with each of the `preferred` terms are first.
+    /// A search. If its results span several pages, files that match the `preferred` terms come first.
     Search {
         query: String,
         cursor: Option<String>,
@@ -58,7 +58,7 @@ pub struct Candidates<'a> {
 }
 
 impl<'a> Candidates<'a> {
-    /// Starts with the file of the name and that of its definition.
+    /// Starts with the file that contains the name and the file that defines it.
     pub fn new(workspace: &'a Workspace, near: &FileId, origin: &FileId) -> Self {
         let steps = [near, origin].map(|file| Step::Files(vec![file.clone()])).into();
         Self { workspace, near: near.clone(), files: Vec::new(), seen: HashSet::new(), steps }
@@ -72,8 +72,8 @@ impl<'a> Candidates<'a> {
         self.steps.push_back(Step::Search { query, cursor: None, preferred });
     }
 
-    /// Returns the files from a position on, as far as they are known. Searches only if none is, so
-    /// the result is empty at the end of the list.
+    /// Returns the files found so far from `position` on. Searches for more only if there are none, so an empty result
+    /// marks the end of the list.
     pub fn starting_at(&mut self, position: usize) -> &[FileId] {
         while self.files.len() <= position
             && let Some(step) = self.steps.pop_front()

@@ -1,4 +1,4 @@
-//! Reads the symbols of the files of a lookup from uploaded SCIP indexes.
+//! Reads symbols from uploaded SCIP indexes, for the files of a lookup.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -20,7 +20,7 @@ use crate::scip::format::{
     Directory, FileBlock, Meanings, Occurrence, Symbol, SymbolBlock, VERSION, content_key, unpack,
 };
 
-/// Estimated memory of a block for each byte of its message.
+/// Estimated bytes of memory per byte of an encoded block.
 const MEMORY_PER_BYTE: usize = 6;
 const MAX_DEFINITIONS_IN_FILE: usize = 100;
 const MAX_IMPLEMENTATIONS: usize = 5_000;
@@ -29,7 +29,7 @@ const MAX_IMPLEMENTATIONS: usize = 5_000;
 pub type BlockKey = (Uuid, u32);
 pub type Block = Arc<dyn Any + Send + Sync>;
 
-/// A directory, with its files sorted by path.
+/// The directory of a SCIP index, with its file numbers sorted by path.
 struct Listing {
     directory: Directory,
     by_path: Vec<u32>,
@@ -51,7 +51,7 @@ impl Listing {
     }
 }
 
-/// An upload of a root.
+/// An uploaded SCIP index of one of the lookup's repositories.
 #[derive(Clone)]
 struct Index {
     root: u32,
@@ -66,7 +66,7 @@ impl Index {
     }
 }
 
-/// A symbol of an index.
+/// A symbol of a SCIP index.
 #[derive(Clone)]
 pub struct Known {
     index: Index,
@@ -88,8 +88,8 @@ impl Known {
         self.index.files(&self.symbol().using_files)
     }
 
-    /// Symbols of two indexes are the same if only their versions differ, unless each index has its
-    /// own definition: unrelated packages can have the same name.
+    /// Returns whether two symbols are the same. Symbols of different indexes may differ in their version. They are
+    /// distinct if each index has its own definition, because unrelated packages can have the same name.
     fn is(&self, other: &Self) -> bool {
         if self.index.upload.id == other.index.upload.id {
             return self.number == other.number;
@@ -102,10 +102,10 @@ impl Known {
     }
 }
 
-/// A word that an index knows.
+/// An occurrence of a name that is recorded in a SCIP index.
 pub struct Word {
     pub range: Range<u32>,
-    /// Whether it stands for one of the wanted symbols, and whether it defines that.
+    /// Whether the occurrence refers to one of the wanted symbols.
     pub is_wanted: bool,
     pub is_definition: bool,
 }
@@ -168,7 +168,7 @@ impl<'a> Indexes<'a> {
         self.workspace.gap("requestFailed", &message, Some(&upload.to_string()));
     }
 
-    /// Reads what an index stores about a file, if it was made from this content.
+    /// Reads an index's data about a file, if the index was made from this content.
     fn stored<T>(
         &self,
         index: &Index,
@@ -184,7 +184,7 @@ impl<'a> Indexes<'a> {
         self.stored(index, (path, source), |meanings| meanings.decode(&source.text))
     }
 
-    /// Returns a file as the indexer has read it.
+    /// Returns the version of a file that the indexer read.
     fn indexed_source(&self, index: &Index, file: &FileId) -> Option<Arc<Source>> {
         let now = self.workspace.source(file);
         now.filter(|now| index.listing.number(&file.path, now).is_some())
@@ -244,7 +244,7 @@ impl<'a> Indexes<'a> {
         (!symbols.is_empty()).then_some((range, symbols))
     }
 
-    /// Returns the known words of a file that have this text or a wanted symbol, in order.
+    /// Returns the occurrences in a file that have the text `name` or refer to a wanted symbol, in order.
     pub fn words(&self, file: &FileId, name: &str, wanted: &[Known]) -> Option<Vec<Word>> {
         let (document, source) = (self.document(file)?, self.workspace.source(file)?);
         let (index, occurrences) = &*document;
@@ -275,8 +275,8 @@ impl<'a> Indexes<'a> {
         Some(words)
     }
 
-    /// Returns where a file of the symbol's index defines it. If the file has changed since, each
-    /// definition is found by the text of its line.
+    /// Returns the ranges in a file that define the symbol. If the file has changed since the upload, each definition
+    /// is located by the text of its line.
     pub fn definitions_in(&self, known: &Known, file: &FileId) -> Vec<Range<u32>> {
         let find = || {
             let (now, index) = (self.workspace.source(file)?, &known.index);

@@ -18,11 +18,12 @@ use crate::http::problem::Problem;
 
 /// Time after which the resolver stops following imports and types.
 const RESOLVER_TIME: Duration = Duration::from_secs(10);
-/// Number of files in other repositories that are checked for a symbol that an index only uses.
+/// Number of files in other repositories that are checked for the definition of a symbol that an index uses but does
+/// not define.
 const MAX_EXTERNAL_FILES: usize = 20;
 /// Maximum number of places in one answer.
 pub const MAX_HITS: usize = 5_000;
-/// Searches and further files that the resolver may use for each file with references.
+/// Number of searches, and of extra files, that the resolver may use per file with references.
 const LIMITS_PER_FILE: usize = 4;
 /// Languages whose files use each other's definitions.
 const FAMILIES: &[&[&str]] = &[
@@ -73,7 +74,7 @@ pub struct Subject<'a> {
 }
 
 impl<'a> Subject<'a> {
-    /// Returns the name at the first of these offsets that has one.
+    /// Returns the name at the first of these offsets that is on a name.
     pub fn at(
         workspace: &'a Workspace,
         file: FileId,
@@ -95,7 +96,7 @@ impl<'a> Subject<'a> {
         Some(Self { name, symbols, file, offset, max_files, workspace, indexes, resolver })
     }
 
-    /// Returns the places, the most certain first, and the cursor of the next page.
+    /// Returns the results, highest confidence first, and the cursor of the next page.
     pub fn find(
         &mut self,
         lookup: Lookup,
@@ -133,7 +134,7 @@ impl<'a> Subject<'a> {
         self.workspace.limit_reached(&message);
     }
 
-    /// Returns the definitions that the indexes of these symbols have.
+    /// Returns the definitions of these symbols within their own SCIP indexes.
     fn indexed_definitions(&self, symbols: impl Iterator<Item = Known>) -> Vec<Hit> {
         let mut hits = Vec::new();
         let files = symbols.flat_map(|known| {

@@ -104,8 +104,8 @@ pub async fn definitions(
 
 /// Finds the references to the name at a position, with its definitions.
 ///
-/// Each page has the references in some files, the nearest files first. Without `files`, the first
-/// page is small, so that it comes at once.
+/// Each page covers some files, the nearest files first. Without `files`, the first page is small, so that it returns
+/// quickly.
 #[utoipa::path(
     get,
     path = "/api/v1/references",
@@ -188,7 +188,7 @@ fn page(position: &PositionParameters, lookup: Lookup) -> Result<Page, Problem> 
     Ok(Page { cursor: cursor.transpose()?, files, bytes })
 }
 
-/// Returns the indexed revision that is searched: the one that was read, or else the default branch.
+/// Returns the indexed revision to search: the requested revision if it is indexed, and otherwise the default branch.
 fn home(repository: Repository, (revision, commit): &(String, String)) -> Root {
     let indexed = &repository.revisions;
     let named = |name: &String| indexed.iter().find(|one| one.name == *name);

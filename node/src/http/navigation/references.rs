@@ -12,27 +12,27 @@ use super::workspace::{HOME, folder_of, word};
 use crate::api::navigation::Confidence;
 use crate::http::problem::Problem;
 
-/// Size of a page that should come at once, and of any other; see [`Page::bytes`].
+/// Values of [`Page::bytes`] for a first page that must return quickly and, below, for other pages.
 pub const QUICK_PAGE_BYTES: usize = 96 << 10;
 pub const PAGE_BYTES: usize = 4 << 20;
 /// Time after which a page ends, so that the resolver's own limit is not reached.
 const PAGE_TIME: Duration = Duration::from_secs(5);
-/// The first page has the file of the name and that of its definition, whatever they cost.
+/// The first page always includes the file with the name and the file with its definition, regardless of the limits.
 const FIRST_FILES: usize = 2;
 
 #[derive(Clone, Copy)]
 pub struct Page {
     pub cursor: Option<Cursor>,
     pub files: usize,
-    /// Limit on the text of its files, and separately on the work for the names in them. Cached
-    /// files count too, so that the same request gets the same page.
+    /// Limit on the bytes of the page's files and, separately, on the work of resolving their names. Cached files count
+    /// too, so that the same request always gets the same page.
     pub bytes: usize,
 }
 
 impl<'a> Subject<'a> {
     /// Returns the references on a page, and the cursor of the next one.
     pub fn references(&mut self, page: Page) -> Result<(Vec<Hit>, Option<Cursor>), Problem> {
-        // Files without an index are compared with the definition that the index names.
+        // In files without a SCIP index, names are resolved by syntax and compared with this definition.
         let exact = self.exact_definitions().into_iter().next();
         let target = exact
             .as_ref()
@@ -86,7 +86,7 @@ impl<'a> Subject<'a> {
             true => None,
             false => self.indexes.words(file, &self.name, &self.symbols),
         };
-        // A word that the file's index does not know is rarely a reference.
+        // A word that is missing from the file's SCIP index is rarely a reference.
         let best = if words.is_some() { Confidence::Likely } else { Confidence::Sure };
         let mut hits = BTreeMap::new();
         for found in target.map(|target| self.resolver.references(target, file)).unwrap_or_default()
@@ -102,8 +102,8 @@ impl<'a> Subject<'a> {
         hits.into_values().collect()
     }
 
-    /// Lists the files that an index names, and then those with the word: in this repository, in
-    /// that of the definition, and in all others.
+    /// Lists the files that a SCIP index names, then the files that contain the word: first in this repository, then in
+    /// the definition's repository, then in all others.
     fn candidates(&self, exact: Option<FileId>, target: Option<&Target>) -> Candidates<'a> {
         let definition = target.and_then(|target| target.definitions.first());
         let origin = exact.or(definition.map(|one| one.file.clone())).unwrap_or(self.file.clone());

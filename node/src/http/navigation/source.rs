@@ -32,7 +32,7 @@ impl Source {
         Self { text, object, language, parsed: parsed.map(Arc::new), line_starts }
     }
 
-    /// Returns the bytes of memory.
+    /// Returns the estimated memory use, in bytes.
     pub fn size(&self) -> usize {
         let parsed = self.parsed.as_ref().map_or(0, |parsed| parsed.size());
         SOURCE_BYTES + self.text.len() + size_of_val(self.line_starts.as_slice()) + parsed
@@ -70,7 +70,8 @@ impl Source {
         Some(format!("{}{}{}", mark(first > 0), &line[first..end], mark(end < line.len())))
     }
 
-    /// Finds a range in another version of the file, if its line is as frequent in both.
+    /// Maps a range to another version of the file by the text of its line. Returns `None` unless that line occurs
+    /// equally often in both versions.
     pub fn moved_to(&self, other: &Self, range: &Range<u32>) -> Option<Range<u32>> {
         let (start, text) = self.line(self.position(range.start).0)?;
         let copies = |source: &Self| -> Vec<u32> {

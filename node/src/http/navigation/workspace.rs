@@ -1,5 +1,5 @@
-//! The repositories and files of one lookup. They are searched and read through the API, on behalf
-//! of the caller, so permissions and the owners of shards are those of any other request.
+//! The repositories and files of one lookup. They are searched and read through the API on behalf of the caller, so
+//! permissions and forwarding to shard owners work as for any other request.
 //!
 //! All methods block. A failure does not end the lookup: it becomes a gap in the answer.
 
@@ -38,14 +38,14 @@ const DEADLINE: Duration = Duration::from_secs(20);
 /// Maximum memory of the files of one lookup.
 const MAX_HELD_BYTES: usize = 96 << 20;
 const READ_AT_ONCE: usize = 4;
-/// A search takes about as long as parsing so much text.
+/// The cost of a search, as the bytes of text that take about as long to parse.
 const SEARCH_BYTES: usize = 6 << 10;
 const MAX_ITEMS_OF_GAP: usize = 10;
 /// The root of the repository that the lookup starts in.
 pub const HOME: u32 = 0;
 
-/// The repository, path and object id of a file. A repository may name an object that only another
-/// one has, so the id alone is not enough.
+/// The repository, path and object id of a file. The id alone is not a safe key, because a repository may refer to an
+/// object that only another repository has.
 pub type SourceKey = (RepositoryId, Arc<str>, String);
 
 /// A repository at the revision that is searched.
@@ -74,7 +74,6 @@ pub struct Workspace {
     gaps: RefCell<Vec<Skipped>>,
 }
 
-/// The files that a search has found.
 #[derive(Clone, Default)]
 pub struct Found {
     /// With `select:symbol`, a file is listed with the kind of each of its symbols.
@@ -211,20 +210,19 @@ impl Workspace {
         format!("repo:{} rev:{}", quoted(&root.repository.name), quoted(&root.revision))
     }
 
-    /// Returns the qualifiers that select the default branches of the repositories other than this
-    /// root and the first one.
+    /// Returns the qualifiers that select the default branches of all repositories except this root and [`HOME`].
     pub fn outside(&self, root: u32) -> String {
         let [home, other] = [HOME, root].map(|one| quoted(&self.root(one).repository.name));
         let other = if root == HOME { String::new() } else { format!(" -repo:{other}") };
         format!("-repo:{home}{other} rev:HEAD")
     }
 
-    /// Returns the bytes of text that were loaded so far, and [`SEARCH_BYTES`] for each search.
+    /// Returns the work so far: the bytes of text loaded, plus [`SEARCH_BYTES`] for each search.
     pub fn work(&self) -> usize {
         self.work.get()
     }
 
-    /// Returns the first page of a search, which runs only once in a lookup.
+    /// Returns the first page of a search. The result is cached for the rest of the lookup.
     pub fn search_once(&self, query: &str, files: usize) -> Found {
         let mut searches = self.searches.borrow_mut();
         searches.entry(query.to_owned()).or_insert_with(|| self.search(query, files, None)).clone()
@@ -313,8 +311,8 @@ impl Workspace {
         self.sources.borrow().get(file)?.clone()
     }
 
-    /// Reads and parses files concurrently, up to the first one that would exceed `max_bytes` of
-    /// text. Returns the bytes of those before it.
+    /// Reads and parses files concurrently, stopping before the first file that would exceed `max_bytes` of text.
+    /// Returns the number of bytes loaded.
     pub fn load(&self, files: &[FileId], max_bytes: usize) -> usize {
         let missing: Vec<&FileId> = files.iter().filter(|file| !self.is_loaded(file)).collect();
         if missing.is_empty() {

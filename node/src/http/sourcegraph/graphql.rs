@@ -30,9 +30,9 @@ const RESULTS: u64 = 30;
 /// A GraphQL request.
 #[derive(Debug, Deserialize, ToSchema)]
 pub struct Question {
-    /// The document.
+    /// The GraphQL document.
     query: String,
-    /// Its variables.
+    /// Values of the document's variables.
     #[serde(default)]
     variables: Option<Variables>,
 }

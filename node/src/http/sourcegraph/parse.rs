@@ -13,13 +13,13 @@ const MAX_DEPTH: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PatternType {
-    /// Each word is a text of its own.
+    /// Each word is a separate literal.
     Keyword,
-    /// All words are one text, but for regular expressions between slashes.
+    /// All words form one literal, except for regular expressions between slashes.
     Standard,
-    /// All words are one text.
+    /// All words form one literal.
     Literal,
-    /// Each word is a regular expression that matches after the one before.
+    /// Each word is a regular expression that must match after the previous word.
     Regexp,
 }
 
@@ -103,8 +103,8 @@ fn is_balanced(tokens: &[Token]) -> bool {
     open == 0
 }
 
-/// Extracts the qualifiers that apply to all alternatives: in `repo:x a or b lang:go`, both do. If
-/// some are between patterns, or the query has groups, each applies only to its own alternative.
+/// Extracts the qualifiers that apply to all alternatives, such as both qualifiers in `repo:x a or b lang:go`. If a
+/// qualifier is between patterns, or the query has groups, each qualifier applies only to its own alternative.
 fn around_alternatives(tokens: Vec<Token>) -> (Vec<Token>, Vec<Token>) {
     let is_pattern = |token: &Token| matches!(token, Token::Pattern { .. });
     let first = tokens.iter().position(is_pattern);
@@ -116,8 +116,8 @@ fn around_alternatives(tokens: Vec<Token>) -> (Vec<Token>, Vec<Token>) {
     if !is_plain {
         return (Vec::new(), tokens);
     }
-    // A `NOT` before the first pattern belongs to it; those before qualifiers belong to the
-    // qualifiers.
+    // A `NOT` directly before the first pattern stays with that pattern; a `NOT` before a qualifier stays with the
+    // qualifier.
     let start = first - usize::from(first > 0 && tokens[first - 1] == Token::Not);
     let mut around = tokens;
     let mut inner: Vec<Token> = around.drain(start..=last).collect();

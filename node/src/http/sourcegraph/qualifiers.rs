@@ -38,7 +38,7 @@ const NAMES: [(&str, &[&str]); 27] = [
     ("max", &[]),
 ];
 
-/// Hosts that Sourcegraph's repository names begin with, and names here may lack.
+/// Hosts that prefix repository names in Sourcegraph. Names on this server may lack them.
 const HOSTS: [&str; 3] = ["github.com/", "gitlab.com/", "bitbucket.org/"];
 
 pub enum Meaning {

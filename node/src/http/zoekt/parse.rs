@@ -8,7 +8,7 @@ use super::regex;
 /// Maximum nesting of groups and negations.
 const MAX_DEPTH: usize = 100;
 
-/// A query term, or an option for the list that contains it.
+/// A query term, or an option that applies to the enclosing list.
 enum Term {
     Query(Query),
     Case(Case),

@@ -22,7 +22,7 @@ pub enum Query {
     Pattern(Pattern),
     /// `type:file`: only the names of the documents are wanted.
     Names(Box<Query>),
-    /// `type:repo`: every document of the repositories that have one that satisfies it.
+    /// `type:repo`: all documents of the repositories in which some document matches the inner query.
     Repositories(Box<Query>),
 }
 
@@ -185,8 +185,8 @@ impl Query {
 
 impl Pattern {
     fn written(&self) -> String {
-        // This server finds options before it interprets quotes, so such a text must be a regular
-        // expression.
+        // This server detects `patterntype:` before it interprets quotes, so a text that contains it is written as a
+        // regular expression.
         let quotable = |text: &String| !text.to_ascii_lowercase().contains("patterntype:");
         let text = regex::text_of(&self.source).filter(quotable);
         let in_quotes =

@@ -128,7 +128,7 @@ fn escape(rest: &str, written: &mut String) -> usize {
             return end.map_or(rest.len(), |end| 2 + end + 2);
         }
         c if c.is_ascii_alphanumeric() => {
-            // The braces in `\x{41}` and `\p{Greek}` are no repetition.
+            // The braces in `\x{41}` and `\p{Greek}` are not a repetition.
             let braces = rest[2..].starts_with('{').then(|| rest.find('}')).flatten();
             let length = braces.map_or(2, |end| end + 1);
             written.push_str(&rest[..length]);
@@ -148,7 +148,7 @@ fn repetition(rest: &str) -> Option<usize> {
     (!least.is_empty() && digits(least) && digits(most)).then_some(end + 1)
 }
 
-/// Writes the class at the beginning, and returns its length.
+/// Writes the character class at the start of `rest`, and returns its length.
 fn class(rest: &str, written: &mut String) -> usize {
     let mut at = 1;
     written.push('[');

@@ -3,7 +3,7 @@
 use crate::api::repos::File;
 use crate::web::links;
 
-/// Characters of base64 that hold every signature.
+/// Number of base64 characters that cover the longest file signature.
 const HEAD: usize = 400;
 
 #[derive(Clone, Copy)]
@@ -81,7 +81,7 @@ pub fn head(file: &File) -> Vec<u8> {
     links::bytes(&file.content[..file.content.floor_char_boundary(HEAD)], base64)
 }
 
-/// Returns the size of the file that a pointer of Git LFS stands for.
+/// Returns the size of the file that a Git LFS pointer refers to.
 pub fn lfs_size(content: &str) -> Option<u64> {
     let fields = content.strip_prefix("version https://git-lfs.github.com/spec/v1\n")?;
     fields.lines().find_map(|line| line.strip_prefix("size ")?.parse().ok())

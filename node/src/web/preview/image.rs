@@ -10,13 +10,14 @@ use crate::http::problem::Problem;
 use crate::web::links;
 use crate::web::visitor::Visitor;
 
-/// An SVG runs no scripts within `<img>`. This policy forbids them, and all requests, where it is opened by itself.
+/// An SVG cannot run scripts inside `<img>`. This policy also forbids scripts and requests when the SVG is opened
+/// directly.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; sandbox";
 const RESOURCE_POLICY: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
-/// Bytes within which an SVG's root element begins.
+/// An SVG's root element must start within this many bytes.
 const SVG_HEAD: usize = 8 << 10;
 
-/// Sends a file, or an output of a notebook, if its bytes are those of an image.
+/// Sends a file or a notebook output, provided that its content is an image.
 pub async fn image(
     visitor: &Visitor,
     name: &str,

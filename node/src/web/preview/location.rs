@@ -9,7 +9,7 @@ use crate::web::links;
 
 /// Longer links, in bytes, are shown as text.
 const MAX_LINK: usize = 2_000;
-/// Begins the ids in a document, so that they cannot collide with those of the page.
+/// Prefix of the ids in a document, so that they cannot collide with the page's own ids.
 const ID_PREFIX: &str = "doc-";
 
 /// A file or folder at a revision.

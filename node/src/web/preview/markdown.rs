@@ -11,7 +11,7 @@ use super::writer::{Writer, shortened};
 
 /// Larger documents, in bytes, are shown as source.
 pub const MAX_SOURCE: usize = 1 << 20;
-/// Bytes of the name of a footnote.
+/// Maximum length of a footnote's name, in bytes.
 const MAX_FOOTNOTE: usize = 50;
 const OPTIONS: Options = Options::ENABLE_TABLES
     .union(Options::ENABLE_FOOTNOTES)
@@ -34,7 +34,7 @@ pub fn write_all(text: &str, writer: &mut Writer<'_>) {
 fn blocks(text: &str, writer: &mut Writer<'_>, from: Option<usize>) -> Option<usize> {
     let text = text.trim_start_matches('\u{feff}');
     let mut options = OPTIONS;
-    // The parser would also take two rules further down for front matter.
+    // Otherwise, the parser would mistake two later horizontal rules for front matter.
     options.set(Options::ENABLE_YAML_STYLE_METADATA_BLOCKS, text.starts_with("---"));
     let mut renderer =
         Renderer { writer, columns: Vec::new(), column: 0, is_head: false, leaf: None };
@@ -60,7 +60,7 @@ fn blocks(text: &str, writer: &mut Writer<'_>, from: Option<usize>) -> Option<us
     None
 }
 
-/// An element that is written when all its text is known.
+/// An element that is buffered, and written once all its text is known.
 enum Leaf {
     Code { language: &'static str },
     Html,
@@ -179,7 +179,7 @@ impl Renderer<'_, '_> {
             Tag::Emphasis => writer.open("em", &[]),
             Tag::Strong => writer.open("strong", &[]),
             Tag::Strikethrough => writer.open("del", &[]),
-            // `OPTIONS` turns on none of the others.
+            // `OPTIONS` does not enable the remaining tags.
             _ => writer.open("", &[]),
         }
         None

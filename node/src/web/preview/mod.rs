@@ -1,5 +1,4 @@
-//! Shows files in another form than their source: Markdown, notebooks and images, and a description of the files that
-//! cannot be shown.
+//! Previews of files: rendered Markdown, notebooks and images, and descriptions of files that cannot be shown.
 //!
 //! Only [`writer`] produces markup from a repository's text.
 
@@ -46,7 +45,7 @@ pub struct View {
     q: String,
     /// Where a page of a long document begins: a byte offset in Markdown, a cell in a notebook.
     from: usize,
-    /// With `output`, an image in a notebook.
+    /// Together with `output`, selects an image in a notebook.
     cell: Option<usize>,
     output: usize,
 }
@@ -88,7 +87,7 @@ enum Body {
     },
 }
 
-/// What a file's page shows above or in place of the source.
+/// The content that a file's page shows above or instead of the source.
 #[derive(Template)]
 #[template(path = "preview.html")]
 pub struct Preview {

@@ -1,4 +1,4 @@
-//! Renders Jupyter notebooks of format 4. Of an output, the image or the plain text is shown, never its HTML or script.
+//! Renders Jupyter notebooks of format 4. Outputs are shown as images or plain text, never as HTML or scripts.
 
 use aeterna_index::languages::Language;
 use base64::Engine;
@@ -10,19 +10,19 @@ use super::markdown;
 use super::writer::{Rendered, Writer, shortened};
 use crate::web::links;
 
-/// Bytes of text that are shown of one output.
+/// Maximum number of bytes of text shown per output.
 const MAX_OUTPUT: usize = 6_000;
 const SVG: &str = "image/svg+xml";
 const IMAGES: [&str; 4] = ["image/png", "image/jpeg", "image/gif", SVG];
 
-/// Renders one page of cells, beginning with `from`. Returns `None` if the text is no notebook.
+/// Renders one page of cells, beginning with `from`. Returns `None` if the text is not a notebook.
 pub fn render(text: &str, from: usize, commit: &str, mut writer: Writer<'_>) -> Option<Rendered> {
     let notebook: Value = serde_json::from_str(text).ok()?;
     let metadata = &notebook["metadata"];
     let names = [&metadata["language_info"]["name"], &metadata["kernelspec"]["language"]];
     let language = names.into_iter().find_map(|name| Language::from_name(name.as_str()?));
     let language = language.map_or("Python", Language::name);
-    // The numbers of cells hold only within a commit.
+    // Cell numbers are valid only within one commit, so image links name the commit.
     let images = Location { revision: commit.to_owned(), ..writer.location.clone() }.link("image");
     for (number, cell) in notebook["cells"].as_array()?.iter().enumerate().skip(from) {
         if writer.is_nearly_full() {

@@ -1,4 +1,5 @@
-//! Reads the HTML within Markdown. Listed tags are written anew with listed attributes; all others are shown as text.
+//! Sanitises the HTML within Markdown. Allowed tags are rewritten with only their allowed attributes; all other tags
+//! are shown as text.
 
 use pulldown_cmark::{Event, Parser};
 
@@ -98,7 +99,7 @@ pub fn write(html: &str, writer: &mut Writer<'_>) {
 }
 
 impl<'a> Tag<'a> {
-    /// Parses a listed tag from after its `<`, and returns it with its length.
+    /// Parses an allowed tag, starting after its `<`, and returns the tag and its length.
     fn parse(text: &'a str) -> Option<(Self, usize)> {
         let ends_name = |c: char| c.is_ascii_whitespace() || "/>=<".contains(c);
         let rest = text.strip_prefix('/').unwrap_or(text);
@@ -125,7 +126,7 @@ impl<'a> Tag<'a> {
         found.map(|(_, value)| decoded(value))
     }
 
-    /// Returns those of the attributes whose values are numbers, of pixels or percent.
+    /// Returns the named attributes whose values are numbers of pixels or percentages.
     fn numbers(&self, names: [&'static str; 2]) -> Vec<(&'static str, &'a str)> {
         let number = |wanted: &'static str| {
             let (_, value) =
@@ -145,7 +146,7 @@ impl<'a> Tag<'a> {
                     ["src", "alt"].map(|name| self.get(name).unwrap_or_default());
                 writer.image(&source, &description, &self.numbers(["width", "height"]));
             }
-            // The `img` beside it is shown.
+            // The sibling `img` element is shown instead.
             "source" => {}
             _ => {
                 if matches!(self.name, "a" | "p") {
@@ -168,11 +169,11 @@ impl<'a> Tag<'a> {
                 (None, Some(name)) => writer.open("span", &[("id", &id(&name))]),
                 (link, _) => writer.open_link(&link.unwrap_or_default()),
             },
-            // Browsers end a misplaced `div` early, and its end tag would then close one of the page's.
+            // Browsers close a misplaced `div` early, and its end tag would then close a `div` of the surrounding page.
             "div" | "center" => {
                 writer.open("span", &[("class", format!("box {class}").trim_end())])
             }
-            // A paragraph of Markdown within it would end a `p`.
+            // A `span` is used, because a Markdown paragraph inside a `p` would close the `p`.
             "p" => writer.open("span", &[("class", format!("box paragraph {class}").trim_end())]),
             "abbr" => writer.open("abbr", &[("title", &self.get("title").unwrap_or_default())]),
             "big" | "font" | "picture" | "span" => writer.open("", &[]),

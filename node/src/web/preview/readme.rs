@@ -15,9 +15,9 @@ use crate::web::{filters, links};
 
 /// Bytes of markup that a README shares with the entries of its folder.
 const MAX_README: usize = 80_000;
-/// Bytes of markup that it gets below a long list.
+/// Minimum number of bytes of markup for a README, even below a long list of entries.
 const MIN_README: usize = 8_000;
-/// In order of preference.
+/// File names of a README, in order of preference.
 const NAMES: [&str; 7] = [
     "readme.md",
     "readme.markdown",

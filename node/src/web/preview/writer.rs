@@ -9,11 +9,11 @@ use crate::web::frame::Html;
 use crate::web::highlight::snippet_colours;
 use crate::web::links;
 
-/// Deeper elements of raw HTML are left out.
+/// Raw HTML elements that are nested deeper are omitted.
 const MAX_DEPTH: usize = 32;
 /// Bytes of text that are written between two checks of the limit.
 const CHUNK: usize = 200;
-/// Bytes of a heading that make its id, and of the description of an image.
+/// Maximum number of bytes used of a heading for its id, and of an image's description.
 const MAX_LABEL: usize = 300;
 const HEADINGS: [&str; 6] = ["h1", "h2", "h3", "h4", "h5", "h6"];
 
@@ -27,14 +27,14 @@ pub struct Rendered {
 }
 
 struct Element {
-    /// Empty if nothing was written for it.
+    /// Empty if the element has no tag in the output.
     name: &'static str,
     /// The tag's name in the document, if it is raw HTML.
     raw: Option<&'static str>,
 }
 
 struct Heading {
-    /// Where its id goes in the markup.
+    /// Offset in the markup at which the heading's id is inserted.
     at: usize,
     depth: usize,
     text: String,
@@ -49,7 +49,7 @@ pub struct Writer<'a> {
     heading: Option<Heading>,
     /// The level of the page's heading above the document.
     base_level: usize,
-    /// The document's levels of the current sections.
+    /// Heading levels of the currently open sections, as written in the document.
     sections: Vec<usize>,
     /// How often each id was used.
     ids: HashMap<String, usize>,
@@ -91,7 +91,7 @@ impl<'a> Writer<'a> {
         self.open.iter().any(|element| element.name == name)
     }
 
-    /// Writes an element without content, or the start tag of another.
+    /// Writes a void element or a start tag.
     pub fn tag(&mut self, name: &'static str, attributes: &[(&'static str, &str)]) {
         self.html.0.extend(["<", name]);
         for (attribute, value) in attributes {
@@ -109,7 +109,7 @@ impl<'a> Writer<'a> {
         self.open.push(Element { name, raw: None });
     }
 
-    /// Closes the last element of [`Self::open`], and the raw HTML that was left open in it.
+    /// Closes the element most recently opened by [`Self::open`], and any raw HTML left open inside it.
     pub fn close(&mut self) {
         let depth = self.open.iter().rposition(|element| element.raw.is_none());
         self.close_to(depth.unwrap_or(0));
@@ -131,7 +131,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Lets `open` open one element for a tag of raw HTML.
+    /// Calls `open`, which must open exactly one element, and records that element as the raw HTML `tag`.
     pub fn open_raw(&mut self, tag: &'static str, open: impl FnOnce(&mut Self)) {
         if self.open.len() < MAX_DEPTH {
             open(self);
@@ -176,7 +176,8 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Opens a heading. Screen readers expect that no level is skipped, so only its class has the document's `level`.
+    /// Opens a heading. Screen readers expect that no level is skipped, so headings are renumbered, and the document's
+    /// `level` appears only in the class.
     pub fn open_heading(&mut self, level: usize, class: &str) {
         if self.heading.is_some() {
             return self.open("", &[]);
@@ -217,7 +218,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Writes an image of the repository. One on another host is not loaded, but named and linked.
+    /// Writes an image from the repository. An image on another host is not loaded; its description becomes a link.
     pub fn image(&mut self, source: &str, description: &str, size: &[(&'static str, &str)]) {
         let name = source.split(['?', '#']).next().and_then(|path| path.rsplit('/').next());
         let description = match description.trim() {
