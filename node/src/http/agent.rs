@@ -49,9 +49,9 @@ pub async fn list(
 /// Stores a policy document if the policies remain valid. Changes take effect once no further
 /// document has arrived for two seconds.
 #[utoipa::path(put, path = "/v1/policies/{id}", tag = "cedar-agent", operation_id = "cedar_agent_store", request_body = PolicyText,
-    params(("id" = String, Path, description = "Its name, such as the path of a file")), responses(
+    params(("id" = String, Path, description = "Name of the document, such as the path of a file")), responses(
     (status = 200, body = PolicyDocument),
-    (status = 400, description = "It is not valid; the one before stays", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The document is invalid; the previous version stays in force", body = ProblemBody, content_type = "application/problem+json"),
     (status = 409, description = "The policies come from files", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn store(
@@ -67,10 +67,10 @@ pub async fn store(
 
 /// Removes a policy document.
 #[utoipa::path(delete, path = "/v1/policies/{id}", tag = "cedar-agent", operation_id = "cedar_agent_remove",
-    params(("id" = String, Path, description = "Its name, such as the path of a file")), responses(
+    params(("id" = String, Path, description = "Name of the document, such as the path of a file")), responses(
     (status = 204),
     (status = 404, description = "There is no such document", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "It is the last one, or the policies come from files", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "This is the last document, or the policies come from files", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn remove(
     State(state): State<Arc<AppState>>,
@@ -85,7 +85,7 @@ pub async fn remove(
 /// sign-in.
 #[utoipa::path(put, path = "/v1/data", tag = "cedar-agent", operation_id = "cedar_agent_data", request_body = Value, responses(
     (status = 204),
-    (status = 400, description = "There are entities in it", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The list is not empty", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn data(JsonBody(entities): JsonBody<Value>) -> Result<StatusCode, Problem> {
     let is_empty = match &entities {

@@ -51,9 +51,9 @@ pub async fn shown_one(
 /// Archives a repository: it moves to cold storage, and searches leave it out until it is restored.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/archive", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, description = "It is being archived, and can be searched until then", body = Repository),
+    (status = 202, description = "The repository is being archived, and stays searchable until that ends", body = Repository),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "It was never indexed", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The repository was never indexed", body = ProblemBody, content_type = "application/problem+json"),
     ForwardingErrors,
 ))]
 pub async fn archive(
@@ -71,7 +71,7 @@ pub async fn archive(
 /// Restores an archived repository, or cancels its pending archival.
 #[utoipa::path(post, path = "/api/v1/repos/{id}/restore", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, description = "It is being restored", body = Repository),
+    (status = 202, description = "The repository is being restored", body = Repository),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     ForwardingErrors,
 ))]

@@ -55,7 +55,7 @@ pub async fn list(
 /// Verifies that no record of the log was changed or removed.
 #[utoipa::path(get, path = "/api/v1/audit/verify", tag = "access", operation_id = "verify_audit", responses(
     (status = 200, body = AuditVerified),
-    (status = 500, description = "The log is not intact: `brokenAudit` has the first record that does not fit", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 500, description = "The log is not intact: `brokenAudit` has the first inconsistent record", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn verify(
     State(state): State<Arc<AppState>>,

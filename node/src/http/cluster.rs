@@ -66,7 +66,7 @@ fn cluster_of(state: &AppState) -> Result<&Arc<Cluster>, Problem> {
 /// Shows the cluster status as this node sees it, without waiting for other nodes.
 #[utoipa::path(get, path = "/api/v1/cluster", tag = "cluster", responses(
     (status = 200, body = ClusterStatus),
-    (status = 404, description = "The node is alone", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn status(
     State(state): State<Arc<AppState>>,
@@ -79,7 +79,7 @@ pub async fn status(
 /// Lists the nodes.
 #[utoipa::path(get, path = "/api/v1/cluster/nodes", tag = "cluster", responses(
     (status = 200, body = NodeList),
-    (status = 404, description = "The node is alone", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn nodes(
     State(state): State<Arc<AppState>>,
@@ -91,7 +91,7 @@ pub async fn nodes(
 /// Lists the shards with their owners and states.
 #[utoipa::path(get, path = "/api/v1/cluster/shards", tag = "cluster", responses(
     (status = 200, body = ShardList),
-    (status = 404, description = "The node is alone", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn shards(
     State(state): State<Arc<AppState>>,
@@ -102,9 +102,9 @@ pub async fn shards(
 
 /// Shows a shard.
 #[utoipa::path(get, path = "/api/v1/cluster/shards/{shard}", tag = "cluster",
-    params(("shard" = u32, Path, description = "Its number")), responses(
+    params(("shard" = u32, Path, description = "Number of the shard")), responses(
     (status = 200, body = Shard),
-    (status = 404, description = "There is no such shard, or the node is alone", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such shard, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn shard(
     State(state): State<Arc<AppState>>,
@@ -117,11 +117,11 @@ pub async fn shard(
 /// Moves a shard to another node: copies it, then changes its owner. Naming the current owner
 /// cancels a move in progress.
 #[utoipa::path(post, path = "/api/v1/cluster/shards/{shard}/move", tag = "cluster",
-    params(("shard" = u32, Path, description = "Its number")), request_body = MoveRequest, responses(
-    (status = 202, description = "It is on its way, or stays where it is", body = Shard),
-    (status = 404, description = "There is no such shard, or the node is alone", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The shard cannot go there", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "Nobody leads the cluster now", body = ProblemBody, content_type = "application/problem+json"),
+    params(("shard" = u32, Path, description = "Number of the shard")), request_body = MoveRequest, responses(
+    (status = 202, description = "The shard is being moved, or stays with its owner", body = Shard),
+    (status = 404, description = "There is no such shard, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The shard cannot be moved to that node", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn move_shard(
     State(state): State<Arc<AppState>>,
@@ -134,11 +134,11 @@ pub async fn move_shard(
 
 /// Pins a shard to a node regardless of its size, or removes the pin.
 #[utoipa::path(post, path = "/api/v1/cluster/shards/{shard}/pin", tag = "cluster",
-    params(("shard" = u32, Path, description = "Its number")), request_body = PinRequest, responses(
+    params(("shard" = u32, Path, description = "Number of the shard")), request_body = PinRequest, responses(
     (status = 200, body = Shard),
-    (status = 404, description = "There is no such shard, or the node is alone", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The shard cannot stay there", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "Nobody leads the cluster now", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "There is no such shard, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The shard cannot be pinned to that node", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn pin_shard(
     State(state): State<Arc<AppState>>,
@@ -151,9 +151,9 @@ pub async fn pin_shard(
 /// Moves shards from overloaded to underloaded nodes, transferring as few bytes as possible.
 #[utoipa::path(post, path = "/api/v1/cluster/rebalance", tag = "cluster", request_body = RebalanceRequest, responses(
     (status = 200, body = Rebalance),
-    (status = 404, description = "The node is alone", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Shards are being restored, which comes first", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "Nobody leads the cluster now", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "Shards are still being restored", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn rebalance(
     State(state): State<Arc<AppState>>,
@@ -164,11 +164,11 @@ pub async fn rebalance(
 
 /// Drains a node: moves its shards to the other nodes.
 #[utoipa::path(post, path = "/api/v1/cluster/nodes/{name}/drain", tag = "cluster",
-    params(("name" = String, Path, description = "Its name")), request_body = NoMembers, responses(
-    (status = 202, description = "It hands over", body = NodeList),
-    (status = 404, description = "There is no such node, or the node is alone", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "No other node could take what it owns", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "Nobody leads the cluster now", body = ProblemBody, content_type = "application/problem+json"),
+    params(("name" = String, Path, description = "Name of the node")), request_body = NoMembers, responses(
+    (status = 202, description = "The node is draining", body = NodeList),
+    (status = 404, description = "There is no such node, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "No other node can take over the shards", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn drain(
     State(state): State<Arc<AppState>>,
@@ -182,10 +182,10 @@ pub async fn drain(
 
 /// Ends the draining of a node, so that it gets shards again.
 #[utoipa::path(delete, path = "/api/v1/cluster/nodes/{name}/drain", tag = "cluster",
-    params(("name" = String, Path, description = "Its name")), responses(
-    (status = 200, description = "It gets shards again", body = NodeList),
-    (status = 404, description = "There is no such node, or the node is alone", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "Nobody leads the cluster now", body = ProblemBody, content_type = "application/problem+json"),
+    params(("name" = String, Path, description = "Name of the node")), responses(
+    (status = 200, description = "The node gets shards again", body = NodeList),
+    (status = 404, description = "There is no such node, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn undrain(
     State(state): State<Arc<AppState>>,
@@ -201,8 +201,8 @@ pub async fn undrain(
 /// only voter until others join.
 #[utoipa::path(post, path = "/api/v1/cluster/recover", tag = "cluster", request_body = RecoverRequest, responses(
     (status = 202, description = "The node restarts, and recovers the group before it joins", body = RecoverPlan),
-    (status = 404, description = "The node is alone", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "The group works, could work, or other voters are lost than those that are named", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 404, description = "The server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The group has or can regain a quorum, or the named voters are not the lost ones", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn recover(
     State(state): State<Arc<AppState>>,
@@ -231,11 +231,11 @@ pub async fn recover(
 
 /// Removes a node that owns no shards.
 #[utoipa::path(delete, path = "/api/v1/cluster/nodes/{name}", tag = "cluster", operation_id = "remove_node",
-    params(("name" = String, Path, description = "Its name")), responses(
-    (status = 204, description = "It is forgotten"),
-    (status = 404, description = "There is no such node, or the node is alone", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "It owns shards, or is alive", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "Nobody leads the cluster now", body = ProblemBody, content_type = "application/problem+json"),
+    params(("name" = String, Path, description = "Name of the node")), responses(
+    (status = 204, description = "The node was removed"),
+    (status = 404, description = "There is no such node, or the server is not in a cluster", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The node owns shards, or is alive", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The cluster has no leader", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn remove(
     State(state): State<Arc<AppState>>,

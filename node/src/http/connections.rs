@@ -68,10 +68,10 @@ pub async fn list(
 /// connected forge, changes the given fields.
 #[utoipa::path(post, path = "/api/v1/connections", tag = "repositories", operation_id = "connect", request_body = ConnectRequest, responses(
     (status = 201, body = Connection),
-    (status = 200, description = "It was connected before, and is changed", body = Connection),
+    (status = 200, description = "The existing connection was changed", body = Connection),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
     (status = 403, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "The forge does not answer, or not with what the credential is for", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "The forge does not answer, or cannot be read with the credential", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn add(
     State(state): State<Arc<AppState>>,
@@ -114,7 +114,7 @@ impl From<ConnectError> for Problem {
 
 /// Shows a connection.
 #[utoipa::path(get, path = "/api/v1/connections/{id}", tag = "repositories", operation_id = "show_connection",
-    params(("id" = String, Path, description = "Its id")), responses(
+    params(("id" = String, Path, description = "Id of the connection")), responses(
     (status = 200, body = Connection),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
 ))]
@@ -136,8 +136,8 @@ pub async fn show(
 
 /// Lists the forge's repositories again immediately.
 #[utoipa::path(post, path = "/api/v1/connections/{id}/sync", tag = "repositories", operation_id = "sync_connection",
-    params(("id" = String, Path, description = "Its id")), responses(
-    (status = 202, description = "It is asked in a moment"),
+    params(("id" = String, Path, description = "Id of the connection")), responses(
+    (status = 202, description = "The forge's repositories will be listed shortly"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn sync(
@@ -154,10 +154,10 @@ pub async fn sync(
 
 /// Removes a connection. Its repositories stay, and no longer follow the forge.
 #[utoipa::path(delete, path = "/api/v1/connections/{id}", tag = "repositories", operation_id = "disconnect",
-    params(("id" = String, Path, description = "Its id")), responses(
-    (status = 204, description = "It is gone"),
+    params(("id" = String, Path, description = "Id of the connection")), responses(
+    (status = 204, description = "The connection was removed"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Its forge decides who finds its repositories, some of which are here", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The connection provides the permissions of repositories that are still on this server", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn remove(
     State(state): State<Arc<AppState>>,

@@ -49,7 +49,7 @@ fn id_of(text: &str) -> Result<Uuid, Problem> {
 #[utoipa::path(get, path = "/api/v1/credentials", tag = "repositories", operation_id = "list_credentials", responses(
     (status = 200, body = CredentialList),
     (status = 403, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "They cannot be read now", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The credentials cannot be read now", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn list(
     State(state): State<Arc<AppState>>,
@@ -65,7 +65,7 @@ pub async fn list(
     (status = 201, body = CredentialChanged),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
     (status = 403, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "There is one for the same remotes", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "A credential with this prefix already exists", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn add(
     State(state): State<Arc<AppState>>,
@@ -203,7 +203,7 @@ fn ends(days: Option<u32>) -> Result<Option<OffsetDateTime>, Problem> {
 /// Replaces the secret or the host keys of a credential, and retries the repositories whose remotes
 /// had refused access.
 #[utoipa::path(put, path = "/api/v1/credentials/{id}", tag = "repositories", operation_id = "rotate_credential",
-    params(("id" = String, Path, description = "Its id")), request_body = RotateRequest, responses(
+    params(("id" = String, Path, description = "Id of the credential")), request_body = RotateRequest, responses(
     (status = 200, body = CredentialChanged),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
@@ -229,8 +229,8 @@ pub async fn rotate(
 
 /// Removes a credential. Repositories that were fetched with it stay.
 #[utoipa::path(delete, path = "/api/v1/credentials/{id}", tag = "repositories", operation_id = "remove_credential",
-    params(("id" = String, Path, description = "Its id")), responses(
-    (status = 204, description = "No remote gets it any more"),
+    params(("id" = String, Path, description = "Id of the credential")), responses(
+    (status = 204, description = "The credential was removed"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn remove(
@@ -245,7 +245,7 @@ pub async fn remove(
 
 /// Tests whether a remote accepts a credential.
 #[utoipa::path(post, path = "/api/v1/credentials/{id}/test", tag = "repositories", operation_id = "test_credential",
-    params(("id" = String, Path, description = "Its id")), request_body = CredentialTestRequest, responses(
+    params(("id" = String, Path, description = "Id of the credential")), request_body = CredentialTestRequest, responses(
     (status = 200, body = CredentialTested),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),

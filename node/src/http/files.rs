@@ -69,7 +69,7 @@ pub fn path_of(text: Option<String>, base64: Option<String>) -> Result<Option<Ve
 #[utoipa::path(get, path = "/api/v1/repos/{id}/file", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PathParameters), responses(
     (status = 200, body = File),
-    (status = 400, description = "The path leads out of the repository, or is no file", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The path is outside of the repository, or is not a file", body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     (status = 422, description = "The file is too large", body = ProblemBody, content_type = "application/problem+json"),
     ForwardingErrors,
@@ -91,7 +91,7 @@ pub async fn file(
 #[utoipa::path(get, path = "/api/v1/repos/{id}/tree", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), TreeParameters), responses(
     (status = 200, body = Tree),
-    (status = 400, description = "The path leads out of the repository, or is no folder", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The path is outside of the repository, or is not a folder", body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     ForwardingErrors,
 ))]

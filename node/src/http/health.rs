@@ -202,8 +202,8 @@ async fn count_by_state(manager: &RepoManager) -> Result<Vec<(&'static str, u64)
 /// Stops the server, and responds once its work has ended. Only local callers may do this. A
 /// repeated call or one later signal has no effect; a second signal stops immediately.
 #[utoipa::path(post, path = "/internal/shutdown", tag = "operation", responses(
-    (status = 204, description = "No work is left, or what is left is not waited for; the process ends"),
-    (status = 403, description = "Not from this machine", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 204, description = "All work has ended or was abandoned; the process exits"),
+    (status = 403, description = "The request is not from the server's machine", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn shutdown(
     State(state): State<Arc<AppState>>,

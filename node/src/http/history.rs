@@ -85,7 +85,7 @@ pub async fn history(
 #[utoipa::path(get, path = "/api/v1/repos/{id}/blame", tag = "repositories", operation_id = "file_blame",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL"), PathParameters), responses(
     (status = 200, body = FileBlame),
-    (status = 400, description = "The path leads out of the repository, or is no file", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The path is outside of the repository, or is not a file", body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     (status = 422, description = "The file is too large", body = ProblemBody, content_type = "application/problem+json"),
     ForwardingErrors,

@@ -85,11 +85,11 @@ impl MessageBudget {
 /// Receives a forge's webhook, and fetches the repository that was pushed to.
 #[utoipa::path(post, path = "/hooks/{kind}/{connection}", tag = "repositories", operation_id = "hook", request_body = String,
     params(("kind" = String, Path, description = "`github`, `gitlab`, `gitea` or `bitbucket`"), ("connection" = String, Path, description = "Id of the connection")), responses(
-    (status = 202, description = "It is followed"),
-    (status = 400, description = "It is neither JSON nor a form with JSON", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 401, description = "The secret is not that of the connection", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 413, description = "It is larger than any forge sends", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "It cannot be handled now; it may be sent again", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 202, description = "The message was accepted"),
+    (status = 400, description = "The body is neither JSON nor a form with JSON", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 401, description = "The message is not signed with the connection's secret", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 413, description = "The body is too large", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "The message cannot be handled now; it may be sent again", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn take(
     State(state): State<Arc<AppState>>,

@@ -21,7 +21,7 @@ use utoipa::OpenApi;
         (name = "saved", description = "Repository sets and saved searches"),
         (name = "navigation", description = "Definitions, references and SCIP indexes"),
         (name = "alerts", description = "Messages about new matches"),
-        (name = "repositories", description = "What is indexed"),
+        (name = "repositories", description = "Repositories, credentials and forges"),
         (name = "access", description = "Sign-in, tokens, policies and the audit log"),
         (name = "operation", description = "Health, metrics, shutdown"),
         (name = "zoekt", description = "For Zoekt's clients"),

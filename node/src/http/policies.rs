@@ -88,7 +88,7 @@ pub async fn versions(
 /// Replaces all policies if the new ones are valid. Every node applies them within a second.
 #[utoipa::path(put, path = "/api/v1/policies", tag = "access", operation_id = "replace_policies", request_body = PolicyRequest, responses(
     (status = 200, body = PolicyChanged),
-    (status = 400, description = "They are not valid; those before stay in force", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 400, description = "The policies are invalid; the previous ones stay in force", body = ProblemBody, content_type = "application/problem+json"),
     (status = 409, description = "Another version is the newest, or the policies come from files", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn replace(

@@ -190,10 +190,10 @@ pub fn may_find(state: &AppState, caller: &Caller) -> impl Fn(&aeterna_repo::Rep
 /// Adds a repository and starts to index it. For a known URL, returns the existing repository if
 /// the caller may find it.
 #[utoipa::path(post, path = "/api/v1/repos", tag = "repositories", request_body = AddRequest, responses(
-    (status = 202, description = "It is being indexed", body = Repository),
+    (status = 202, description = "The repository is being indexed", body = Repository),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Another repository has the name, or one that the caller may not find the URL; or it exists with another name or other branches", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "There is no git repository that could be read", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "The name is taken, the URL belongs to a repository that the caller may not find, or the repository exists with another name or other branches", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "The URL has no readable git repository", body = ProblemBody, content_type = "application/problem+json"),
     ForwardingErrors,
 ))]
 pub async fn add(
@@ -237,10 +237,10 @@ pub async fn show(
 /// until another repository takes it.
 #[utoipa::path(patch, path = "/api/v1/repos/{id}", tag = "repositories", request_body = ChangeRequest,
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 202, description = "It has the name, and its branches are being indexed", body = Repository),
+    (status = 202, description = "The repository was changed, and new branches are being indexed", body = Repository),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Another repository has the name, or a connected forge gives it", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "Another repository has the name, or a connected forge determines the name", body = ProblemBody, content_type = "application/problem+json"),
     ForwardingErrors,
 ))]
 pub async fn change(
@@ -285,7 +285,7 @@ fn changed_object(repository: &aeterna_repo::Repository, to: &RepositoryChanges)
 /// Removes a repository. Searches after the response no longer find it.
 #[utoipa::path(delete, path = "/api/v1/repos/{id}", tag = "repositories",
     params(("id" = String, Path, description = "Id, name (`owner%2Fname`) or URL")), responses(
-    (status = 204, description = "It is gone"),
+    (status = 204, description = "The repository was removed"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     ForwardingErrors,
 ))]

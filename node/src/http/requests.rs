@@ -144,11 +144,11 @@ pub async fn list(
 
 /// Requests a repository. If a request for the same URL is pending, returns that one.
 #[utoipa::path(post, path = "/api/v1/requests", tag = "repositories", operation_id = "create_request", request_body = CreateRequest, responses(
-    (status = 201, description = "It waits for a decision", body = RepositoryRequest),
-    (status = 200, description = "It was requested before, and waits for a decision", body = RepositoryRequest),
+    (status = 201, description = "The request is pending", body = RepositoryRequest),
+    (status = 200, description = "A request for this URL is already pending", body = RepositoryRequest),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
     (status = 403, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Someone else has requested it, or too many requests of the caller are pending", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "Someone else has requested the repository, or the caller has too many pending requests", body = ProblemBody, content_type = "application/problem+json"),
     (status = 422, description = "There is no git repository at this path", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn create(
@@ -210,7 +210,7 @@ fn unusable(state: &AppState, caller: &Caller, error: ManagerError) -> Problem {
 
 /// Shows a request.
 #[utoipa::path(get, path = "/api/v1/requests/{id}", tag = "repositories", operation_id = "show_request",
-    params(("id" = String, Path, description = "Its id")), responses(
+    params(("id" = String, Path, description = "Id of the request")), responses(
     (status = 200, body = RepositoryRequest),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
 ))]
@@ -265,12 +265,12 @@ async fn decide(
 /// Approves a request, and adds and indexes its repository. A repeated approval only retries a
 /// failed addition.
 #[utoipa::path(post, path = "/api/v1/requests/{id}/approve", tag = "repositories", operation_id = "approve_request", request_body = Option<DecisionRequest>,
-    params(("id" = String, Path, description = "Its id")), responses(
-    (status = 200, description = "It is approved; without `added`, the repository follows as soon as a node can add it", body = RepositoryRequest),
+    params(("id" = String, Path, description = "Id of the request")), responses(
+    (status = 200, description = "The request is approved; if `added` is false, the repository is added as soon as a node is available", body = RepositoryRequest),
     (status = 403, body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 409, description = "Another decision was made, or another repository is in the way", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "It is approved, but there is no git repository that could be read", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 409, description = "Another decision was made, or the request conflicts with an existing repository", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "The request is approved, but its URL has no readable git repository", body = ProblemBody, content_type = "application/problem+json"),
     ForwardingErrors,
 ))]
 pub async fn approve(
@@ -327,7 +327,7 @@ fn not_added(error: ManagerError) -> Problem {
 
 /// Rejects a request.
 #[utoipa::path(post, path = "/api/v1/requests/{id}/reject", tag = "repositories", operation_id = "reject_request", request_body = Option<DecisionRequest>,
-    params(("id" = String, Path, description = "Its id")), responses(
+    params(("id" = String, Path, description = "Id of the request")), responses(
     (status = 200, body = RepositoryRequest),
     (status = 403, body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
@@ -346,9 +346,9 @@ pub async fn reject(
 
 /// Withdraws one of the caller's own requests.
 #[utoipa::path(post, path = "/api/v1/requests/{id}/cancel", tag = "repositories", operation_id = "cancel_request", request_body = Option<DecisionRequest>,
-    params(("id" = String, Path, description = "Its id")), responses(
+    params(("id" = String, Path, description = "Id of the request")), responses(
     (status = 200, body = RepositoryRequest),
-    (status = 403, description = "It is someone else's", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "Someone else made the request", body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     (status = 409, description = "Another decision was made", body = ProblemBody, content_type = "application/problem+json"),
 ))]

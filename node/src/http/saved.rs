@@ -169,7 +169,7 @@ pub async fn show_saved_search(
 
 /// Creates or replaces a saved search.
 #[utoipa::path(put, path = "/api/v1/saved-searches/{name}", tag = "saved", request_body = SavedSearchRequest,
-    params(("name" = String, Path, description = "Its name"), SaveParameters), responses(
+    params(("name" = String, Path, description = "Name of the saved search"), SaveParameters), responses(
     (status = 200, description = "The search was replaced", body = SavedSearch),
     (status = 201, description = "The search was created", body = SavedSearch),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
@@ -203,7 +203,7 @@ pub async fn save_search(
 
 /// Deletes a saved search.
 #[utoipa::path(delete, path = "/api/v1/saved-searches/{name}", tag = "saved",
-    params(("name" = String, Path, description = "Its name")), responses(
+    params(("name" = String, Path, description = "Name of the saved search")), responses(
     (status = 204, description = "The search was deleted"),
     (status = 403, description = "The search has another owner", body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),

@@ -47,7 +47,7 @@ pub struct UploadParameters {
     (status = 404, description = "The repository or the commit is unknown", body = ProblemBody, content_type = "application/problem+json"),
     (status = 409, description = "The repository has too many indexes", body = ProblemBody, content_type = "application/problem+json"),
     (status = 413, description = "The index is too large", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 422, description = "No file of the index fits the commit", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 422, description = "No file of the index matches the commit", body = ProblemBody, content_type = "application/problem+json"),
     ForwardingErrors,
 ))]
 pub async fn upload(

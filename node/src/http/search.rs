@@ -41,7 +41,7 @@ pub const MAX_WAITING: usize = 4096;
 #[utoipa::path(get, path = "/api/v1/search", tag = "search", params(SearchParameters), responses(
     (status = 200, body = SearchAnswer),
     (status = 400, description = "The query or a parameter is wrong", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 410, description = "What the cursor was made on is gone", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 410, description = "The cursor has expired", body = ProblemBody, content_type = "application/problem+json"),
     (status = 429, description = "Too many searches run; try again after `Retry-After` seconds", body = ProblemBody, content_type = "application/problem+json"),
     (status = 503, description = "`requireComplete` was asked for and something was left out", body = ProblemBody, content_type = "application/problem+json"),
 ))]
@@ -57,9 +57,9 @@ pub async fn get_search(
 #[utoipa::path(post, path = "/api/v1/search", tag = "search", request_body = SearchParameters, responses(
     (status = 200, body = SearchAnswer),
     (status = 400, description = "The query or a parameter is wrong", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 410, description = "What the cursor was made on is gone", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 410, description = "The cursor has expired", body = ProblemBody, content_type = "application/problem+json"),
     (status = 413, description = "The body is too large", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 415, description = "The body is no JSON", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 415, description = "The body is not JSON", body = ProblemBody, content_type = "application/problem+json"),
     (status = 429, description = "Too many searches run; try again after `Retry-After` seconds", body = ProblemBody, content_type = "application/problem+json"),
     (status = 503, description = "`requireComplete` was asked for and something was left out", body = ProblemBody, content_type = "application/problem+json"),
 ))]

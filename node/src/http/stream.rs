@@ -37,7 +37,7 @@ const BATCH_BYTES: usize = 128 << 10;
 #[utoipa::path(get, path = "/api/v1/search/stream", tag = "search", params(SearchParameters), responses(
     (status = 200, description = "Server-sent events", body = String, content_type = "text/event-stream"),
     (status = 400, description = "A parameter is wrong", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 410, description = "What the cursor was made on is gone", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 410, description = "The cursor has expired", body = ProblemBody, content_type = "application/problem+json"),
     (status = 429, description = "Too many searches run", body = ProblemBody, content_type = "application/problem+json"),
     (status = 503, description = "`requireComplete` was asked for and something was left out", body = ProblemBody, content_type = "application/problem+json"),
 ))]

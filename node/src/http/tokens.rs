@@ -45,7 +45,7 @@ pub struct TokenParameters {
 /// Shows who the caller is.
 #[utoipa::path(get, path = "/api/v1/me", tag = "access", responses(
     (status = 200, body = Me),
-    (status = 401, description = "Nobody has signed in", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 401, description = "The caller is not signed in", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn me(
     Authorized { caller, .. }: Authorized,
@@ -62,7 +62,7 @@ fn manages(state: &AppState, caller: &Caller) -> bool {
 #[utoipa::path(get, path = "/api/v1/tokens", tag = "access", operation_id = "list_tokens", params(TokenParameters), responses(
     (status = 200, body = TokenList),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, description = "They are not the caller's", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "The caller may not list these tokens", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn list(
     State(state): State<Arc<AppState>>,
@@ -101,7 +101,7 @@ fn id_of(text: &str) -> Result<Uuid, Problem> {
 #[utoipa::path(post, path = "/api/v1/tokens", tag = "access", operation_id = "create_token", request_body = TokenRequest, responses(
     (status = 201, body = CreatedToken),
     (status = 400, body = ProblemBody, content_type = "application/problem+json"),
-    (status = 403, description = "It would give more than the caller may give", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "The token would have permissions that the caller may not grant", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn create(
     State(state): State<Arc<AppState>>,
@@ -186,8 +186,8 @@ fn gives_more(caller: &Caller, new: &NewToken) -> bool {
 
 /// Revokes a token: the next request with it is refused.
 #[utoipa::path(delete, path = "/api/v1/tokens/{id}", tag = "access", operation_id = "revoke_token",
-    params(("id" = String, Path, description = "Its id")), responses(
-    (status = 204, description = "It signs nobody in any more"),
+    params(("id" = String, Path, description = "Id of the token")), responses(
+    (status = 204, description = "The token was revoked"),
     (status = 404, description = "The caller has no such token", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn revoke(
