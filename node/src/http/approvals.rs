@@ -68,7 +68,7 @@ fn reason(error: &ManagerError, request: &RepositoryRequest) -> String {
 
 /// Returns whether the interrupted approval may have added this repository. The approver's
 /// permissions are no longer known.
-fn may_be_of(request: &RepositoryRequest, repository: &Repository) -> bool {
+fn may_be_added_by(request: &RepositoryRequest, repository: &Repository) -> bool {
     request.decided_at.is_some_and(|decided_at| repository.created_at + MAX_SKEW >= decided_at)
 }
 
@@ -102,7 +102,7 @@ async fn finish(manager: &RepoManager, cluster: Option<&Cluster>) -> Result<(), 
         let Some(id) = local_repository_id(cluster) else { break };
         let tenant = request.tenant.clone();
         let node = Caller { tenant, sign_in: SignIn::Node, ..Caller::local() };
-        let may_find = |repository: &Repository| may_be_of(&request, repository);
+        let may_find = |repository: &Repository| may_be_added_by(&request, repository);
         match add(manager, &node, &request, id, may_find).await {
             Ok(repository) => {
                 tracing::info!(request = %request.id, %repository, "finished an approval");
@@ -184,9 +184,9 @@ mod tests {
         for branches in [["main"], ["other"]] {
             let id = approved(&manager, &folder, &branches).await;
             let mut request = manager.catalog().request(DEFAULT_TENANT, id).await.unwrap().unwrap();
-            assert!(may_be_of(&request, &earlier), "clocks differ");
+            assert!(may_be_added_by(&request, &earlier), "clocks differ");
             request.decided_at = Some(earlier.created_at + 2 * MAX_SKEW);
-            let may_find = |repository: &Repository| may_be_of(&request, repository);
+            let may_find = |repository: &Repository| may_be_added_by(&request, repository);
             let new = RepositoryId(Uuid::now_v7());
             let error = add(&manager, &caller, &request, new, may_find).await.unwrap_err();
             assert_eq!(error.code(), "url-taken");

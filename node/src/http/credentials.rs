@@ -131,7 +131,7 @@ fn new_credential(body: CredentialRequest) -> Result<NewCredential, Problem> {
             return Err(Problem::parameter("kind", detail));
         }
     };
-    let (secret, expires_at) = (location_of(body.secret)?, ends(body.expires_in_days)?);
+    let (secret, expires_at) = (location_of(body.secret)?, expiry_after(body.expires_in_days)?);
     Ok(NewCredential { prefix, kind, secret, allow_http: body.allow_http, expires_at })
 }
 
@@ -150,7 +150,7 @@ fn github_api(prefix: &Prefix, is_http: bool) -> String {
 fn location_of(source: SecretSource) -> Result<SecretLocation, Problem> {
     match source {
         SecretSource { value: Some(secret), vault: None, aws: None, field: None } => {
-            match no_secret(secret.expose()) {
+            match key_file_error(secret.expose()) {
                 Some(detail) => Err(Problem::parameter("secret", detail)),
                 None => Ok(SecretLocation::Stored(secret)),
             }
@@ -169,7 +169,7 @@ fn location_of(source: SecretSource) -> Result<SecretLocation, Problem> {
 }
 
 /// Returns the reason if the text is a key file that ssh cannot use, such as a public key.
-fn no_secret(text: &str) -> Option<&'static str> {
+fn key_file_error(text: &str) -> Option<&'static str> {
     let mut words = text.split_whitespace();
     let is_algorithm =
         |word: &str| ["ssh-", "ecdsa-sha2-", "sk-"].iter().any(|start| word.starts_with(start));
@@ -187,7 +187,7 @@ fn no_secret(text: &str) -> Option<&'static str> {
     )
 }
 
-fn ends(days: Option<u32>) -> Result<Option<OffsetDateTime>, Problem> {
+fn expiry_after(days: Option<u32>) -> Result<Option<OffsetDateTime>, Problem> {
     match days {
         None => Ok(None),
         Some(days @ 1..=MAX_DAYS) => {
@@ -218,7 +218,7 @@ pub async fn rotate(
     let replacement = Replacement {
         secret: body.secret.map(location_of).transpose()?,
         known_hosts: body.known_hosts,
-        expires_at: ends(body.expires_in_days)?,
+        expires_at: expiry_after(body.expires_in_days)?,
     };
     if let Replacement { secret: None, known_hosts: None, .. } = replacement {
         return Err(Problem::parameter("secret", "`secret` or `knownHosts` is needed"));
@@ -314,12 +314,14 @@ mod tests {
             "-----BEGIN RSA PUBLIC KEY-----\n",
             "---- BEGIN SSH2 PUBLIC KEY ----\n",
         ] {
-            assert!(no_secret(text).unwrap().contains("private key"), "{text}");
+            assert!(key_file_error(text).unwrap().contains("private key"), "{text}");
         }
-        assert!(no_secret("PuTTY-User-Key-File-3: ssh-ed25519\n").unwrap().contains("puttygen"));
+        assert!(
+            key_file_error("PuTTY-User-Key-File-3: ssh-ed25519\n").unwrap().contains("puttygen")
+        );
         for text in ["glpat-secret\n", "ssh-AAAA", "sk-1234", "-----BEGIN OPENSSH PRIVATE KEY-----"]
         {
-            assert_eq!(no_secret(text), None, "{text}");
+            assert_eq!(key_file_error(text), None, "{text}");
         }
     }
 

@@ -231,7 +231,7 @@ async fn call(
             let head = parts.message().await?;
             let head = head.ok_or_else(|| Status::internal("the owner's answer is empty"))?;
             let patience = Duration::from_secs(state.config.write_timeout_seconds);
-            (head, received(parts, patience).await?)
+            (head, receive_body(parts, patience).await?)
         }
         // Nodes of earlier versions lack this call, and would not check permissions.
         Err(status) if status.code() == Code::Unimplemented && state.access.is_on() => {
@@ -255,7 +255,7 @@ async fn call(
 
 /// Buffers a small body and streams a large one. The client must accept each part within
 /// `patience`, as unread parts block other calls between the two nodes.
-async fn received(mut parts: Messages, patience: Duration) -> Result<Body, Status> {
+async fn receive_body(mut parts: Messages, patience: Duration) -> Result<Body, Status> {
     let mut held = Vec::new();
     while held.len() < HELD_BYTES {
         match parts.message().await? {

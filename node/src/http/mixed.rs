@@ -215,7 +215,10 @@ fn shares(kinds: &[KindSearch], turn: usize, wanted: usize) -> Vec<usize> {
     for _ in 0..wanted {
         let open = (0..kinds.len()).filter(|number| kinds[*number].next != Position::End);
         let place = |number: &usize| {
-            (kinds[*number].found.len() + shares[*number], place(*number, turn, kinds.len()))
+            (
+                kinds[*number].found.len() + shares[*number],
+                position_in_round(*number, turn, kinds.len()),
+            )
         };
         let Some(next) = open.min_by_key(place) else { break };
         shares[next] += 1;
@@ -224,7 +227,7 @@ fn shares(kinds: &[KindSearch], turn: usize, wanted: usize) -> Vec<usize> {
 }
 
 /// Returns the position of a kind in a round that starts with `turn`.
-fn place(number: usize, turn: usize, kinds: usize) -> usize {
+fn position_in_round(number: usize, turn: usize, kinds: usize) -> usize {
     (number + kinds - turn % kinds) % kinds
 }
 
@@ -233,7 +236,8 @@ fn interleave(kinds: Vec<KindSearch>, turn: usize) -> (Vec<Ranked>, usize) {
     let count = kinds.len();
     let places = |(number, kind): (usize, KindSearch)| {
         let found = kind.found.into_iter().enumerate();
-        found.map(move |(level, one)| ((level, place(number, turn, count)), number, one))
+        found
+            .map(move |(level, one)| ((level, position_in_round(number, turn, count)), number, one))
     };
     let mut all: Vec<_> = kinds.into_iter().enumerate().flat_map(places).collect();
     all.sort_by_key(|(place, ..)| *place);

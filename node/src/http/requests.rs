@@ -164,7 +164,7 @@ pub async fn create(
     }
     let new = NewUrl { url: body.url, name: body.name, branches: body.branches };
     let url = state.manager.for_caller(caller).check(&new).await;
-    let url = url.map_err(|error| unusable(&state, caller, error))?;
+    let url = url.map_err(|error| url_problem(&state, caller, error))?;
     let text = url.to_string();
     let host = host_of(&text);
     let resource = Resource::Request(RequestAttributes {
@@ -197,7 +197,7 @@ pub async fn create(
 
 /// Replaces errors about a server folder with a generic message for callers who may not add repositories, so that they
 /// learn only whether the folder holds a readable repository.
-fn unusable(state: &AppState, caller: &Caller, error: ManagerError) -> Problem {
+fn url_problem(state: &AppState, caller: &Caller, error: ManagerError) -> Problem {
     let is_of_folder = matches!(error.code(), "not-a-git-repository" | "repository-not-readable");
     let tenant = Resource::Tenant(&caller.tenant);
     if is_of_folder && !state.access.allows(caller, Action::AddRepository, &tenant) {
@@ -298,7 +298,9 @@ pub async fn approve(
                 Err(error) => tracing::warn!(%error, "an approved repository is added later"),
             }
         } else {
-            match forward(&state, &by.caller, (id, place), again(&request)?, Some(id)).await {
+            match forward(&state, &by.caller, (id, place), repeated_approval(&request)?, Some(id))
+                .await
+            {
                 Ok(answer) => return Ok(answer),
                 Err((problem, _)) => {
                     let detail = problem.detail();
@@ -311,7 +313,7 @@ pub async fn approve(
 }
 
 /// Builds a repeated approval to forward to another node, which then only adds the repository.
-fn again(request: &Stored) -> Result<Request, Problem> {
+fn repeated_approval(request: &Stored) -> Result<Request, Problem> {
     let uri = format!("/api/v1/requests/{}/approve", request.id);
     let mut again = Request::new(Body::empty());
     *again.method_mut() = Method::POST;

@@ -116,7 +116,7 @@ pub async fn create(
     let (caller, now) = (&by.caller, OffsetDateTime::now_utc());
     let new = new_token(caller, request, now)?;
     let is_elsewhere = new.tenant != caller.tenant && caller.sign_in != SignIn::AdministratorToken;
-    if is_elsewhere || gives_more(caller, &new) && !manages(&state, caller) {
+    if is_elsewhere || exceeds_caller(caller, &new) && !manages(&state, caller) {
         let object = objects::token(None, (&new.tenant, &new.principal), &new.roles);
         by.record(&state.access, Action::ManageTokens, &object, false).await?;
         return Err(forbidden(Action::ManageTokens));
@@ -173,7 +173,7 @@ fn scope(name: &str) -> Result<Scope, Problem> {
 }
 
 /// Returns whether a new token would belong to another principal, or allow more than its creator may do.
-fn gives_more(caller: &Caller, new: &NewToken) -> bool {
+fn exceeds_caller(caller: &Caller, new: &NewToken) -> bool {
     let exceeds = |scopes: &BTreeSet<Scope>| match &new.scopes {
         Some(new) => !new.is_subset(scopes),
         None => true,
@@ -222,7 +222,7 @@ mod tests {
     fn asks(caller: &Caller, change: impl FnOnce(&mut TokenRequest)) -> bool {
         let mut request = TokenRequest::default();
         change(&mut request);
-        gives_more(caller, &new_token(caller, request, OffsetDateTime::now_utc()).unwrap())
+        exceeds_caller(caller, &new_token(caller, request, OffsetDateTime::now_utc()).unwrap())
     }
 
     #[test]

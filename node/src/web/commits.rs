@@ -63,7 +63,7 @@ async fn details(visitor: &Visitor, name: &str, revision: &str) -> Result<Commit
 }
 
 /// Returns the URL parameters for a revision and, if it is not empty, a base.
-fn ends(base: &str, revision: &str) -> String {
+fn revision_parameters(base: &str, revision: &str) -> String {
     match base {
         "" => format!("?rev={}", links::value(revision)),
         base => format!("?base={}&rev={}", links::value(base), links::value(revision)),
@@ -71,7 +71,7 @@ fn ends(base: &str, revision: &str) -> String {
 }
 
 fn link(name: &str, part: &str, (base, revision): (&str, &str)) -> String {
-    format!("{}{}", links::part_of(name, part), ends(base, revision))
+    format!("{}{}", links::part_of(name, part), revision_parameters(base, revision))
 }
 
 fn counted(number: usize, one: &str, several: &str) -> String {
@@ -114,7 +114,7 @@ async fn commit(
     let commit = details(visitor, name, revision).await?;
     let id = commit.id.as_str();
     let (list, cursor) = (links::commit(name, id), wanted.cursor.as_deref());
-    let diff = match diff::page(visitor, name, &ends("", id), &list, cursor).await {
+    let diff = match diff::page(visitor, name, &revision_parameters("", id), &list, cursor).await {
         Err(problem) if problem.body().code == "revision-not-indexed" => None,
         diff => Some(diff?),
     };
@@ -153,7 +153,8 @@ async fn commit_list(
     (base, revision): (&str, &str),
     (offset, limit): (u32, usize),
 ) -> Result<CommitList, Problem> {
-    let asked = format!("/commits{}&offset={offset}&limit={limit}", ends(base, revision));
+    let asked =
+        format!("/commits{}&offset={offset}&limit={limit}", revision_parameters(base, revision));
     visitor.get(&links::api(name, &asked)).await
 }
 
@@ -299,7 +300,7 @@ async fn comparison(
     let ancestor = merge_base.filter(|ancestor| !wanted.direct && ancestor != base);
     let direct = if wanted.direct { "&direct=true" } else { "" };
     let list = format!("{}{direct}", link(name, "compare", (base, revision)));
-    let compared = ends(ancestor.as_deref().unwrap_or(base), revision);
+    let compared = revision_parameters(ancestor.as_deref().unwrap_or(base), revision);
     let cursor = wanted.cursor.as_deref();
     let commits = found.commits.into_iter().filter(|_| cursor.is_none());
     let commits: Vec<Row> = commits.map(|commit| Row::new(name, commit)).collect();

@@ -95,7 +95,7 @@ pub async fn history(
     let asked = links::api(name, &format!("/history{}", links::api_path(path, revision)));
     let asked = links::page_of(&asked, cursor);
     let about = links::api(name, "");
-    let answers = tokio::try_join!(visitor.get(&about), followed(visitor, &asked));
+    let answers = tokio::try_join!(visitor.get(&about), history_across_renames(visitor, &asked));
     let (repository, found): (Repository, FileHistory) = answers?;
     let place = Breadcrumbs::new(&repository, "history", path, revision);
     let list = links::path("history", name, path, revision);
@@ -128,7 +128,7 @@ pub async fn last_change(
 
 /// Requests a file's history across renames. Retries without `follow` if the shard's owner runs an older release that
 /// rejects the parameter.
-async fn followed(visitor: &Visitor, asked: &str) -> Result<FileHistory, Problem> {
+async fn history_across_renames(visitor: &Visitor, asked: &str) -> Result<FileHistory, Problem> {
     match visitor.get(&format!("{asked}&follow=true")).await {
         Err(problem) if problem.body().parameter.as_deref() == Some("follow") => {
             visitor.get(asked).await

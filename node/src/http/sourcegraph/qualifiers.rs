@@ -98,12 +98,12 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
         ("type", "diff" | "commit") => Ok(Meaning::Option(format!("type:{lower}"))),
         ("type" | "select" | "timeout", _) => {
             let option = format!("{name}:{}", in_quotes(value));
-            understood(&option)?;
+            validate(&option)?;
             Ok(Meaning::Option(format!("{name}:{lower}")))
         }
         ("before" | "after", _) => {
             let term = format!("{name}:{}", in_quotes(value));
-            understood(&term)?;
+            validate(&term)?;
             Ok(Meaning::OfCommits(Query::Filter(term)))
         }
         ("author" | "committer" | "message", _) => {
@@ -119,7 +119,7 @@ fn in_quotes(text: &str) -> String {
 }
 
 /// Checks a qualifier in this server's language.
-fn understood(term: &str) -> Result<(), String> {
+fn validate(term: &str) -> Result<(), String> {
     match query::parse(term, &ParseOptions::new(&AnyLanguage)) {
         Ok(_) => Ok(()),
         Err(error) => Err(error.to_string()),
@@ -129,7 +129,7 @@ fn understood(term: &str) -> Result<(), String> {
 /// Returns the parser's advice on an unknown qualifier.
 fn advice(name: &str, value: &str) -> String {
     let term = format!("{name}:{value}");
-    understood(&term).err().unwrap_or_else(|| format!("`{term}` is not supported here"))
+    validate(&term).err().unwrap_or_else(|| format!("`{term}` is not supported here"))
 }
 
 fn repository(value: &str) -> Result<Meaning, String> {
@@ -180,7 +180,7 @@ fn without_host(name: &str) -> String {
 fn revisions(value: &str) -> Result<Query, String> {
     if value.starts_with("at.time(") {
         let term = format!("rev:{}", in_quotes(value));
-        understood(&term)?;
+        validate(&term)?;
         return Ok(Query::Filter(term));
     }
     let mut any = Vec::new();

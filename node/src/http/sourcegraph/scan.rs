@@ -54,7 +54,7 @@ fn next(
     is_first: bool,
 ) -> Result<(Token, usize), String> {
     if parentheses == Parentheses::Group {
-        let is_text = kind != PatternType::Keyword && whole(rest).is_some();
+        let is_text = kind != PatternType::Keyword && balanced_word_length(rest).is_some();
         match rest.as_bytes() {
             [b'(', ..] if !is_text => return Ok((Token::Open, 1)),
             [b')', ..] => return Ok((Token::Close, 1)),
@@ -81,7 +81,7 @@ fn next(
     {
         return Ok((Token::Pattern { text, is_regex: delimiter == '/' }, length));
     }
-    let together = whole(rest).filter(|_| kind != PatternType::Keyword);
+    let together = balanced_word_length(rest).filter(|_| kind != PatternType::Keyword);
     let length = together.unwrap_or_else(|| word(rest, parentheses));
     let is_regex = kind == PatternType::Regexp;
     let mut text = rest[..length].to_owned();
@@ -120,8 +120,9 @@ fn value(rest: &str, parentheses: Parentheses) -> Result<(String, usize), String
     let call = is_call
         .then(|| rest.find('('))
         .flatten()
-        .and_then(|at| Some(at + closed(&rest[at..], |_| true)?));
-    let length = call.or_else(|| whole(rest)).unwrap_or_else(|| word(rest, parentheses));
+        .and_then(|at| Some(at + parenthesised_length(&rest[at..], |_| true)?));
+    let length =
+        call.or_else(|| balanced_word_length(rest)).unwrap_or_else(|| word(rest, parentheses));
     Ok((rest[..length].to_owned(), length))
 }
 
@@ -150,14 +151,14 @@ fn delimited(rest: &str, delimiter: char) -> Option<(String, usize)> {
 /// Returns the length of a word with balanced parentheses, which may contain spaces: `main(int
 /// argc, char **argv)`. Returns `None` if they are unbalanced, or if an operator or a qualifier
 /// inside shows that they are a group.
-fn whole(rest: &str) -> Option<usize> {
+fn balanced_word_length(rest: &str) -> Option<usize> {
     let is_text = |rest: &str| {
         operator(rest.trim_start()).is_none() && qualifier(rest.trim_start()).is_none()
     };
     let mut at = 0;
     while let Some(c) = rest[at..].chars().next() {
         match c {
-            '(' => at += closed(&rest[at..], is_text)?,
+            '(' => at += parenthesised_length(&rest[at..], is_text)?,
             c if c == ')' || c.is_whitespace() => break,
             c => at += length(&rest[at..], c),
         }
@@ -166,7 +167,7 @@ fn whole(rest: &str) -> Option<usize> {
 }
 
 /// Returns the length of a parenthesised text, if `is_text` holds at the start of each word in it.
-fn closed(rest: &str, is_text: impl Fn(&str) -> bool) -> Option<usize> {
+fn parenthesised_length(rest: &str, is_text: impl Fn(&str) -> bool) -> Option<usize> {
     let (mut at, mut open) = (0, 0_usize);
     while let Some(c) = rest[at..].chars().next() {
         at += length(&rest[at..], c);
