@@ -11,13 +11,13 @@ use super::search::Span;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Change {
-    /// Who wrote it, such as `Ada Lovelace <ada@example.org>`.
+    /// Author of the commit, such as `Ada Lovelace <ada@example.org>`.
     pub author: String,
-    /// When it was written.
+    /// Author date of the commit.
     pub authored_at: String,
-    /// Who committed it.
+    /// Name and e-mail address of the committer.
     pub committer: String,
-    /// When it was committed. Results are sorted by this time, newest first.
+    /// Commit date. Results are sorted by this time, newest first.
     pub committed_at: String,
     /// The first line of its message.
     pub subject: String,
@@ -50,7 +50,7 @@ pub struct MatchedHunk {
 pub struct ChangedLine {
     /// Whether it was added or removed.
     pub kind: LineChange,
-    /// Its number from 1: in the commit if it was added, in the parent if it was removed.
+    /// 1-based line number: in the commit for an added line, in the parent for a removed line.
     pub line: u32,
     /// The line without its line feed; undecodable bytes are replaced by U+FFFD.
     pub content: String,

@@ -141,9 +141,9 @@ pub struct Node {
     pub disk_free: u64,
     /// Number of shards that it owns.
     pub shards_owned: u32,
-    /// Number of shards of which it is a replica.
+    /// Number of shards of which the node holds a copy.
     pub shards_replicated: u32,
-    /// Number of shards that it reports as served.
+    /// Number of shards that the node reports as served.
     pub shards_serving: u32,
     /// Whether the node is a Raft voter.
     pub voter: bool,

@@ -16,13 +16,13 @@ use super::repos::TreeEntry;
 pub struct CommitDetails {
     /// Full commit id.
     pub id: String,
-    /// Who wrote it, such as `Ada Lovelace <ada@example.org>`.
+    /// Author of the commit, such as `Ada Lovelace <ada@example.org>`.
     pub author: String,
-    /// When it was written.
+    /// Author date of the commit.
     pub authored_at: String,
-    /// Who committed it.
+    /// Name and e-mail address of the committer.
     pub committer: String,
-    /// When it was committed.
+    /// Commit date.
     pub committed_at: String,
     /// The message, cut after 1 MiB.
     pub message: String,

@@ -15,9 +15,9 @@ use super::{text_of, time_of};
 pub struct Commit {
     /// Full commit id.
     pub id: String,
-    /// Who wrote it, such as `Ada Lovelace <ada@example.org>`.
+    /// Author of the commit, such as `Ada Lovelace <ada@example.org>`.
     pub author: String,
-    /// When it was committed.
+    /// Commit date.
     pub committed_at: String,
     /// The first line of its message.
     pub summary: String,

@@ -236,7 +236,7 @@ pub struct ScipUploaded {
 /// The SCIP indexes of a repository.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ScipUploads {
-    /// The newest first.
+    /// The uploads, newest first.
     pub uploads: Vec<ScipUpload>,
 }
 

@@ -8,9 +8,9 @@ use super::search::SearchResult;
 
 /// Prefix that turns a query into a question.
 pub const QUESTION_PREFIX: &str = "patterntype:question ";
-/// Code of the alert that the search for related results has failed.
+/// Alert code: the search for related results failed.
 pub const RELATED_FAILED: &str = "related-failed";
-/// Code of the alert that related results have gaps which `skipped` does not list.
+/// Alert code: the related results have gaps that `skipped` does not list.
 pub const RELATED_INCOMPLETE: &str = "related-incomplete";
 
 /// Whether a search returns matches, related results, or both.

@@ -58,7 +58,7 @@ pub struct RepositoryRequest {
     pub decided_by: Option<String>,
     /// Reason for the decision.
     pub comment: Option<String>,
-    /// Whether the repository was added, which follows the approval.
+    /// Whether the repository has been added; this happens after the approval.
     pub added: bool,
     /// Why the repository cannot be added. Approving the request again retries.
     pub error: Option<String>,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Code of the alert that says that only the caller's default set was searched.
+/// Alert code: only the caller's default set was searched.
 pub const DEFAULT_SET: &str = "default-set";
 
 /// The people who may use a set or saved search besides its owner. They cannot change it.

@@ -56,7 +56,7 @@ pub struct SearchAnswer {
     /// They are not matches, and not among `results`. Missing if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub related: Vec<SearchResult>,
-    /// Counts and time.
+    /// Result counts and duration.
     pub stats: Stats,
     /// Whether everything that may match was searched or is on a later page. A repository that was
     /// never indexed counts as left out; one whose last sync failed is searched in its last indexed
@@ -87,7 +87,7 @@ pub struct Corrected {
     pub query: String,
     /// Its first results, best first.
     pub results: Vec<SearchResult>,
-    /// Counts and time.
+    /// Result counts and duration.
     pub stats: Stats,
     /// Cursor of the next page of `query`; null on the last one.
     pub next_cursor: Option<String>,
@@ -103,7 +103,7 @@ pub enum ResultType {
     Path,
     /// A definition.
     Symbol,
-    /// A repository.
+    /// A repository, for `type:repo` and `select:repo`.
     Repository,
     /// An issue.
     Issue,
@@ -272,7 +272,7 @@ pub struct Symbol {
     pub range: Range,
 }
 
-/// Counts and time.
+/// The result counts and the duration of a search.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Stats {

@@ -129,7 +129,7 @@ impl Queue {
 pub struct Results {
     pub query: String,
     pub content: Content,
-    /// Number of all results.
+    /// Number of results on all pages.
     pub total: Count,
     /// Number of results, if all fit on the first page.
     pub few: Option<usize>,

@@ -42,7 +42,7 @@ pub struct Finder {
 }
 
 impl Finder {
-    /// Returns the form without files.
+    /// Returns the empty form, without results.
     pub fn new(name: &str, revision: &str) -> Self {
         Self {
             action: links::path("find", name, b"", ""),

@@ -33,7 +33,6 @@ pub struct Line {
 }
 
 impl Line {
-    /// Estimates the size of the line's HTML.
     fn bytes(&self) -> usize {
         let link = if self.is_match { self.link.len() } else { 0 };
         let defines = self.defines.as_ref().map_or(0, |kind| kind.len() + CHUNK_MARKUP);

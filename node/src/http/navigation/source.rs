@@ -6,7 +6,7 @@ use std::sync::Arc;
 use aeterna_syntax::languages::{Language, detect};
 use aeterna_syntax::navigation::ParsedFile;
 
-/// Maximum number of bytes of a line that are returned after the start of a name, and before it.
+/// Maximum number of bytes of a line that are returned from the start of a name on and, below, before the name.
 const MAX_AFTER: usize = 300;
 const MAX_BEFORE: usize = 200;
 /// Estimated memory of a source besides its text, lines and names.

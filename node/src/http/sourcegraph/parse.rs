@@ -125,7 +125,7 @@ fn around_alternatives(tokens: Vec<Token>) -> (Vec<Token>, Vec<Token>) {
     (around, std::mem::take(&mut inner))
 }
 
-/// Adjacent patterns that form one pattern.
+/// Adjacent words that are joined into one pattern.
 #[derive(Default)]
 struct Run(Vec<(String, bool)>);
 
