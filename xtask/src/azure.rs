@@ -17,7 +17,7 @@ pub(crate) struct Azure {
 }
 
 impl Azure {
-    /// Starts the emulator, and installs it if necessary.
+    /// Installs the emulator on first use.
     pub(crate) fn start() -> Result<Self> {
         // Hexadecimal digits are also valid base64.
         let key = random_hex(32)?;

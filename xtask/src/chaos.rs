@@ -1,5 +1,5 @@
-//! `cargo xtask chaos`: provides a network, a database and an object store for `aeterna-chaos`, which causes faults in
-//! a cluster of real nodes and checks the results of its clients.
+//! `cargo xtask chaos`: provides a network, a database and an object store for `aeterna-chaos`, which injects faults
+//! into a cluster of real nodes and checks the answers that its clients get.
 
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr};

@@ -169,7 +169,6 @@ impl Running {
         Ok(Self { child, group, ended: false })
     }
 
-    /// Returns the child, for access to its streams.
     pub(crate) fn child(&mut self) -> &mut Child {
         &mut self.child
     }
@@ -233,7 +232,7 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // An error cannot be handled here.
+        // `drop` cannot return an error.
         let _ = self.stop(Signal::SIGTERM, Duration::from_secs(5));
     }
 }

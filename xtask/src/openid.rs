@@ -8,7 +8,7 @@ use crate::npm_server::NpmServer;
 pub(crate) struct OpenId(NpmServer);
 
 impl OpenId {
-    /// Starts the provider, and installs it if necessary.
+    /// Installs the provider on first use.
     pub(crate) fn start() -> Result<Self> {
         let ready = |port| format!("{}/.well-known/openid-configuration", url(port));
         NpmServer::start("oidc-provider", "openid.mjs", |_, port| ready(port)).map(Self)

@@ -146,7 +146,7 @@ impl Postgres {
         self.server.end(Signal::SIGINT)
     }
 
-    /// Restarts the server with its data if it has ended. Returns whether it had.
+    /// Restarts the server with its data if it has exited. Returns whether it was restarted.
     pub(crate) fn revive(&mut self) -> Result<bool> {
         if !self.server.has_ended()? {
             return Ok(false);
@@ -201,7 +201,7 @@ impl Postgres {
         self.start_first(account.as_ref(), password)
     }
 
-    /// Changes the owner of a file or folder to the server's account, and restricts access to this folder.
+    /// Changes the owner of `path` to the server's account, and makes the server's folder private.
     fn give_to(&self, account: Option<&User>, path: &Path) -> Result<()> {
         fs::set_permissions(&*self.folder, fs::Permissions::from_mode(0o700))?;
         let Some(user) = account else { return Ok(()) };

@@ -96,7 +96,7 @@ impl S3 {
         self.server.pid()
     }
 
-    /// Restarts the server with its data if it has ended. Returns whether it had.
+    /// Restarts the server with its data if it has exited. Returns whether it was restarted.
     pub(crate) fn revive(&mut self) -> Result<bool> {
         if !self.server.has_ended()? {
             return Ok(false);
@@ -130,7 +130,7 @@ impl S3 {
         };
         let identities = [
             identity("tests", key, &["Admin", "Read", "Write", "List", "Tagging"]),
-            // Tests derive this key from the other one.
+            // Tests derive the reader's key from the main key.
             identity("reader", &format!("{key}reader"), &["Read", "List"]),
         ];
         let text = serde_json::json!({ "identities": identities }).to_string();

@@ -80,8 +80,8 @@ pub(crate) fn start_again(mut start: impl FnMut() -> Result<Running>) -> Result<
         .context("it does not start again")
 }
 
-/// A temporary folder, which is deleted when this is dropped. If the program was killed, the next one with the same
-/// prefix deletes it.
+/// A temporary folder, which is deleted on drop. If this program is killed, the next run that creates a folder with the
+/// same prefix deletes it.
 pub(crate) struct Folder(PathBuf);
 
 impl Folder {

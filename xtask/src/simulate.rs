@@ -6,7 +6,6 @@ use anyhow::Result;
 
 use crate::{build, children, paths};
 
-/// Name of the simulation's program.
 pub(crate) const PROGRAM: &str = "aeterna-simulation";
 /// The tests simulate the seeds that once found a fault, and some others.
 pub(crate) const ARGUMENTS_IN_TESTS: [&str; 3] = ["--regressions", "--seeds", "300"];
@@ -29,7 +28,6 @@ pub(crate) struct Options {
     twice: bool,
 }
 
-/// Simulates seeds, and fails if one fails.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
     let arguments = [&["test", "--test", "simulation", "--no-run"][..], &build::AS_TESTED].concat();

@@ -56,7 +56,7 @@ struct Task {
     facts: Vec<String>,
 }
 
-/// The price of an answer.
+/// The calls and output characters that an agent needs for a task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Cost {
     calls: usize,
@@ -142,7 +142,7 @@ fn replay(task: &Task, client: &Client, tree: &Path, transcript: bool) -> Result
     ])
 }
 
-/// Counts outputs, which together must have all facts.
+/// Returns the cost of the outputs. Fails unless they contain all `facts` between them.
 fn cost(outputs: &[String], facts: &[String]) -> Result<Cost> {
     let is_missing = |fact: &&String| !outputs.iter().any(|output| output.contains(*fact));
     let missing: Vec<&String> = facts.iter().filter(is_missing).collect();
@@ -163,7 +163,7 @@ fn call(client: &Client, tool: &str, arguments: &Value) -> Result<String> {
     }
 }
 
-/// Runs a command with git's default settings, and returns its output. Finding nothing is no failure.
+/// Runs a command with git's default settings, and returns its output. Finding nothing is not a failure.
 fn shell(tree: &Path, command: &str) -> Result<String> {
     let mut shell = Command::new("sh");
     shell.current_dir(tree).args(["-c", command]);
@@ -174,7 +174,7 @@ fn shell(tree: &Path, command: &str) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Returns a Markdown table, and how often the tools are ahead.
+/// Returns a Markdown table, and a summary of how often the tools cost less than grep.
 fn table(rows: &[(&Task, [Cost; 2])]) -> String {
     let line = |repository: &str, question: &str, [tools, grep]: [Cost; 2]| {
         let share = (100 * tools.characters + grep.characters / 2) / grep.characters.max(1);

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context, Result};
 
-/// The collector. It listens until this program ends.
+/// Listens until this program ends.
 pub(super) struct Collector {
     address: SocketAddr,
     bytes: Arc<AtomicU64>,

@@ -1,4 +1,4 @@
-//! Many concurrent clients, each of which requests the next first page as soon as it has the previous one.
+//! Measures throughput with concurrent clients, each of which sends its next search as soon as it has an answer.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -50,7 +50,7 @@ fn run_clients(
     let client = |number: usize| {
         let client = Client::new(address);
         let (mut times, mut refused) = (Vec::new(), 0);
-        // Each client starts at another pattern.
+        // Each client starts at a different pattern.
         let first = number * patterns.len() / clients;
         for pattern in patterns.iter().cycle().skip(first) {
             if Instant::now() >= end {

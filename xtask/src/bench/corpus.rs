@@ -35,7 +35,7 @@ pub(crate) struct Corpus {
     pub(crate) bytes: u64,
 }
 
-/// Where the corpus comes from.
+/// Options that select the corpus.
 #[derive(clap::Args)]
 pub(crate) struct Source {
     /// A folder to index instead of Debian's linux-source-6.1

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, bail};
 use super::corpus::{Corpus, git};
 use crate::children::{self, Running};
 
-/// Makes a corpus without text cause an error instead of an endless loop.
+/// Limit on sampling attempts, so that a corpus without text causes an error instead of an endless loop.
 const MOST_TRIES: usize = 100_000;
 
 /// Copies a bare repository, to which new commits can then be pushed.

@@ -1,4 +1,4 @@
-//! Description of the machine and of the programs' versions, without which the results have no meaning.
+//! Describes the machine and the versions of the programs, which the report lists with the results.
 
 use std::fs;
 use std::path::Path;

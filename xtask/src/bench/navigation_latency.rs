@@ -16,7 +16,7 @@ use crate::children;
 const SAMPLED_FILES: usize = 1500;
 const NAMES: usize = 50;
 const CLICKS_OF_NAME: usize = 4;
-/// A word that is no name in so many files is a keyword, or common in comments.
+/// A word is skipped after this many clicks on it found no name. It is then a keyword, or common in comments.
 const MAX_MISSES: usize = 4;
 const SECOND_PAGES: usize = 20;
 /// The head of the table in `docs/navigation-accuracy.md`.
@@ -34,18 +34,18 @@ pub(super) struct Options {
     /// The language whose names are clicked
     #[arg(long, default_value = "C")]
     language: String,
-    /// Print so many of the slowest clicks of each row
+    /// Number of slowest clicks to print for each row
     #[arg(long, default_value_t = 0, value_name = "NUMBER")]
     slowest: usize,
 }
 
-/// The paths of the sampled files that have a word, each with a line in which it stands.
+/// The sampled files that contain a word, each with the number of a line on which it occurs.
 type Uses = Vec<(String, usize)>;
 
-/// The answers to one kind of request.
+/// The measurements for one kind of request.
 #[derive(Default)]
 struct Row {
-    /// Each with the position of its click.
+    /// Response times, each with the position of its click.
     times: Vec<(Duration, String)>,
     places: Vec<usize>,
     incomplete: usize,
@@ -87,7 +87,7 @@ impl Bench<'_> {
         Ok(Some(json))
     }
 
-    /// Asks as the web UI does, and then again. Returns the first page of references.
+    /// Sends the requests that the web UI sends for a click, and repeats them. Returns the first page of references.
     fn click(&mut self, click: &Click) -> Result<Option<Value>> {
         if self.ask("definitions", click, None)?.is_none() {
             return Ok(None);
@@ -154,7 +154,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         }
     }
     ensure!(!names.is_empty(), "{} has no names in {}", options.repo, options.language);
-    // These come last, so that their files are not in the cache for the clicks.
+    // Second pages are requested last, so that they do not load files into the cache for later clicks.
     for (click, cursor) in continued.iter().take(SECOND_PAGES) {
         bench.ask("references, second page", click, Some(cursor.as_str()))?;
     }
@@ -171,7 +171,7 @@ fn get(client: &Client, route: &str, query: &[(&str, &str)]) -> Result<Answer> {
     client.get(route, query)
 }
 
-/// Returns the words of the sampled files, those in the most files first.
+/// Returns the words of the sampled files, sorted by the number of files that contain them, highest first.
 fn common_words(client: &Client, options: &Options) -> Result<Vec<(String, Uses)>> {
     let query = format!("repo:{} lang:\"{}\" type:path count:all", options.repo, options.language);
     let found = get(client, "/api/v1/search", &[("q", &query)])?.json()?;

@@ -1,4 +1,4 @@
-//! Search patterns, sampled from the corpus with a fixed seed, so that every run uses the same.
+//! Search patterns, sampled from the corpus with a fixed seed, so that all runs use the same patterns.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 /// Largest file from which patterns are sampled, in bytes.
 const LARGEST_FILE: u64 = 1 << 20;
-/// Makes a corpus without text cause an error instead of an endless loop.
+/// Limit on sampling attempts, so that a corpus without text causes an error instead of an endless loop.
 const MOST_TRIES: usize = 100_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

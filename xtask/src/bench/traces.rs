@@ -28,7 +28,7 @@ const MOST_PERCENT: f64 = 5.0;
 const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
 /// Milliseconds between two batches of spans. The interval is short, so that a server sends them during its own turn.
 const SEND_EVERY: &str = "200";
-/// Label of each server, and whether it sends traces. The second one shows how much identical servers differ.
+/// Label of each server, and whether it sends traces. The second server is a control, which shows the noise.
 const SERVERS: [(&str, bool); 3] = [("off", false), ("off, again", false), ("every request", true)];
 
 #[derive(clap::Args)]

@@ -47,7 +47,7 @@ const QUERIES: [&str; 12] = [
     "usb_submit_urb",
     "netif_rx",
 ];
-/// What is typed into the file finder.
+/// Texts that the benchmark types into the file finder.
 const PATHS: [&str; 6] =
     ["e1000main", "namei", "tcpinput", "sched fair", "ext4/super", "pagealloc"];
 
@@ -64,7 +64,7 @@ pub(super) struct Options {
     print_only: bool,
 }
 
-/// The answers to one kind of request.
+/// The measurements for one kind of request.
 #[derive(Default)]
 struct Pages {
     times: Vec<Duration>,
@@ -87,7 +87,7 @@ impl Pages {
     }
 }
 
-/// Returns what a box holds after each key, without repetitions.
+/// Returns the distinct contents of an input field after each keystroke.
 fn prefixes<'a>(texts: &[&'a str]) -> BTreeSet<&'a str> {
     texts.iter().flat_map(|text| (1..=text.len()).map(|end| text[..end].trim_end())).collect()
 }

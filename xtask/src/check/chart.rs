@@ -149,7 +149,7 @@ mod tests {
         assert_eq!(blocks(page), ["a: 1\nb: 2", "c: 3"]);
     }
 
-    /// Azure only allows the creation of listed extensions.
+    /// Azure allows only the PostgreSQL extensions that the Terraform module lists.
     #[test]
     fn azure_allows_the_extensions_of_migrations() {
         let root = paths::workspace().unwrap();

@@ -1,14 +1,12 @@
-//! Checks the length of Rust files, so that each can be read at once.
+//! Enforces the limit on the length of Rust files.
 
 use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
 
-/// Maximum number of lines in a Rust file.
 const MOST_LINES: usize = 650;
 
-/// Fails if a Rust file is too long.
 pub(super) fn check(root: &Path) -> Result<()> {
     let files = super::files(root, ".rs")?;
     let mut problems = Vec::new();

@@ -6,8 +6,8 @@ use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-/// Fails if a relative link leads to a missing file or heading. Links to other hosts are not checked, because their
-/// failures must not fail the check.
+/// Fails if a relative link leads to a missing file or heading. External links are not checked, so that the result does
+/// not depend on other hosts.
 pub(super) fn check(root: &Path) -> Result<()> {
     let mut documents = BTreeMap::new();
     for file in super::files(root, ".md")? {

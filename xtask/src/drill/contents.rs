@@ -13,7 +13,7 @@ use crate::bench::http::Client;
 use crate::children;
 use crate::upgrade::repositories::{Repositories, eventually, search};
 
-/// Number of repositories that are added before a loss, and the time between two.
+/// Number of repositories that are added before a loss, and the interval between additions.
 const ADDED: usize = 10;
 const ADD_EVERY: Duration = Duration::from_secs(1);
 const CREDENTIALS: &str = "/api/v1/credentials";
@@ -26,7 +26,7 @@ pub(super) struct Contents {
     credentials: Value,
 }
 
-/// Repositories that were added shortly before a loss, with the time.
+/// Repositories that were added shortly before a loss, each with the time at which it was added.
 pub(super) struct Added(Vec<(String, Instant)>);
 
 impl Contents {
@@ -80,8 +80,8 @@ impl Contents {
         eventually(&format!("{name} is not restored"), || finds(client(world), name))
     }
 
-    /// Waits until all permanent repositories can be found. Then removes added ones that cannot be found, and describes
-    /// them.
+    /// Waits until all permanent repositories can be found. Then removes the recently added repositories that cannot be
+    /// found, and returns a description of them for the report.
     pub(super) fn remove_unsearchable(
         &self,
         world: &World,

@@ -27,7 +27,7 @@ use crate::{build, children, paths};
 const FOLDER_PREFIX: &str = "aeterna-drill-";
 /// Gives every node some shards, and copies of other nodes' shards.
 const SIZE: Size = Size { nodes: 3, shards: 12, replicas: 2 };
-/// Pause around a mistake, so that the point in time before it is unambiguous.
+/// Pause before and after the accidental removal, so that the restore point is unambiguous.
 const PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(clap::Args)]
@@ -53,7 +53,7 @@ struct Outcome {
     lost: String,
 }
 
-/// Destroys something, restores it and checks everything.
+/// One scenario: destroys a store, restores it, and checks the cluster's content.
 type Play = fn(&mut Drill) -> Result<Outcome>;
 
 /// Starts a cluster, and destroys and restores parts of it.

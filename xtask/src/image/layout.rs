@@ -55,7 +55,7 @@ pub(super) fn image(files: &Files, config: &Config<'_>, tag: &str) -> Result<Vec
         "layers": [layer],
     });
     let mut entry = blobs.add("manifest.v1+json", manifest.to_string().into_bytes());
-    // The colon of a registry's port comes before a slash, and that of the tag after it.
+    // A colon before the last slash belongs to the registry's port, not to the tag.
     let name = tag.rsplit('/').next().unwrap_or(tag);
     let short = name.split_once(':').map_or("latest", |(_, tag)| tag);
     entry["annotations"] =

@@ -64,7 +64,7 @@ impl Release {
         children::output(self.kubectl(&["apply", "--filename"]).arg(path)).map(drop)
     }
 
-    /// Installs the release, with this tag of the image or that in the values.
+    /// Installs the release. Without `tag`, the image tag comes from the values.
     pub(super) fn install(&self, nodes: usize, tag: Option<&str>) -> Result<()> {
         let tag = tag.map(|tag| format!("image.tag={tag}"));
         self.apply(nodes, tag.as_deref().unwrap_or("podAnnotations.mark=installed"))
@@ -84,7 +84,7 @@ impl Release {
         children::output(&mut command).map(drop)
     }
 
-    /// Waits until there are this many current and ready pods, and each node serves.
+    /// Waits until this many pods are up to date and ready, and every node is serving.
     pub(super) fn wait_until_whole(&self, nodes: usize) -> Result<()> {
         let timeout = format!("--timeout={}s", PATIENCE.as_secs());
         let set = format!("statefulset/{FULL_NAME}");
@@ -197,7 +197,7 @@ impl Release {
         self.wait_for("condition=Ready", &format!("node/{node}"))
     }
 
-    /// Uninstalls the release. As for every operator, its volumes and its Secret stay.
+    /// Uninstalls the release. The chart keeps its volumes and its Secret.
     pub(super) fn remove(&self) -> Result<()> {
         let helm = ["uninstall", NAME, "--wait", "--namespace", &self.namespace];
         children::output(Command::new("helm").args(helm))?;

@@ -14,8 +14,8 @@ use crate::bench::corpus;
 const COUNT: usize = 12;
 /// Folder of the repositories in the pods.
 const FOLDER: &str = "/repositories";
-/// Name of the files in the ConfigMap's volume. Mounting this part gives a stable path, whereas the volume itself has
-/// links to a folder that is named after the time.
+/// Subfolder of the ConfigMap's volume that holds the files. Mounting it gives a stable path, whereas the volume's root
+/// has symbolic links to a folder with a timestamp in its name.
 const PART: &str = "all";
 
 /// Word that every repository contains.

@@ -17,7 +17,7 @@ use crate::children;
 
 /// Number of permanent repositories, enough for every node to have some.
 const PERMANENT: usize = 12;
-/// Lines of a file that is so large that nodes forward it in several parts.
+/// Number of lines in a file that is large enough for nodes to forward it in several parts.
 const LARGE_LINES: usize = 60_000;
 const LARGE_LINE: &str = "a line of a large file\n";
 const LARGE: &str = "docs/large.txt";
@@ -32,7 +32,7 @@ pub(crate) struct Repositories {
 }
 
 pub(crate) struct Found {
-    /// Repositories with paths.
+    /// The found files, each as its repository and path.
     pub(crate) files: BTreeSet<String>,
     pub(crate) is_complete: bool,
     /// The answer's explanation of omitted results.
@@ -98,7 +98,7 @@ impl Repositories {
         Ok(name)
     }
 
-    /// Adds a created repository through a node. Returns false if the node is temporarily unable to.
+    /// Adds a created repository through a node. Returns false if the node refuses it temporarily.
     pub(crate) fn add(&self, client: &Client, name: &str) -> Result<bool> {
         let body = json!({"url": self.folder.join(name), "name": name});
         let answer = client.post("/api/v1/repos", &body)?;

@@ -115,7 +115,7 @@ fn answers(world: &World, via: usize, patterns: &[Pattern]) -> Result<Vec<(Vec<u
     patterns.iter().map(answer).collect()
 }
 
-/// Returns the bytes that all nodes but one have restored since their start.
+/// Returns the bytes that the nodes other than `but` have restored since they started.
 fn restored(world: &World, but: usize) -> Result<f64> {
     let others = world.nodes.iter().enumerate().filter(|(place, _)| *place != but);
     others.map(|(_, node)| node.metric(RESTORED_BYTES)).sum()

@@ -20,14 +20,14 @@ use crate::bench::patterns::Pattern;
 pub(super) const PER_SECOND: u32 = 50;
 /// Number of clients, which limits the concurrent searches.
 const CLIENTS: usize = 24;
-/// Share of the planned searches that must have been sent for a valid result.
+/// A run is valid only if it sent at least this share of the planned searches.
 const LEAST_OF_RATE: f64 = 0.95;
 /// Maximum number of differing answers that are printed.
 const SHOWN: usize = 20;
-/// Text between the results and the rest of an answer.
+/// The JSON that separates the results from the rest of an answer.
 const STATS: &[u8] = b"],\"stats\":{";
 
-/// Maximum number of characters that are printed of an error.
+/// Maximum number of characters printed from an error response.
 const SHOWN_OF_ANSWER: usize = 500;
 /// Bytes that are printed of a result that differs.
 const SHOWN_BYTES: usize = 160;
@@ -84,7 +84,7 @@ pub(super) fn parse_answer(answer: &Answer) -> Result<SearchAnswer> {
     Ok(SearchAnswer { results: body[..=at].to_vec(), about })
 }
 
-/// Searches for every pattern while nothing happens to the cluster.
+/// Records the expected answer for every pattern, while the cluster is undisturbed.
 pub(super) fn questions(world: &World, patterns: &[Pattern]) -> Result<Vec<Question>> {
     let client = world.running().next().context("no node runs")?.client();
     let ask = |pattern: &Pattern| {
@@ -198,7 +198,7 @@ pub(super) fn while_searching<T>(
 }
 
 impl Load<'_> {
-    /// Sends the next search when it is due, until the end.
+    /// Runs one client, which sends each search at its scheduled time until the measurement ends.
     fn client(&self) {
         let nodes = &self.rotation.nodes;
         let clients: Vec<Client> = nodes.iter().map(|(at, _)| Client::new(*at)).collect();

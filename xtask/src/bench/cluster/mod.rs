@@ -32,7 +32,7 @@ use super::results::Kept;
 use crate::{children, paths};
 
 const NODES: usize = 5;
-/// Initial nodes if others are added later.
+/// Number of nodes that the cluster has before more are added.
 const NODES_BEFORE: usize = 3;
 /// Patterns for searches under load, whose results are kept for comparison.
 const LOAD_PATTERNS: usize = 100;
@@ -80,7 +80,7 @@ enum Row {
     Model,
 }
 
-/// Data that several rows use.
+/// The inputs that the measurements share.
 struct Bench<'a> {
     options: &'a Options,
     corpus: Corpus,

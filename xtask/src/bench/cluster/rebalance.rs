@@ -15,7 +15,7 @@ const MARGIN: Duration = Duration::from_secs(3);
 const REBALANCE: &str = "/api/v1/cluster/rebalance";
 /// Bytes that placement adds for each shard (`SHARD_OVERHEAD` in `cluster/`).
 const OVERHEAD: u64 = 1 << 20;
-/// Granularity in bytes of the search for the least move.
+/// Granularity in bytes for computing the minimum weight that must move.
 const STEP: u64 = 64 << 10;
 
 pub(super) fn measure(world: &mut World, questions: &[Question]) -> Result<Rebalance> {
@@ -107,11 +107,11 @@ fn least(shards: &[Shard], nodes: usize) -> u64 {
     loads(shards).values().map(of_node).sum()
 }
 
-/// Returns the smallest sum of some weights that is at least `wanted`, accurate to a few steps.
+/// Returns the smallest subset sum of `weights` that is at least `wanted`, accurate to a few [`STEP`]s.
 fn lightest(weights: &[u64], wanted: u64) -> u64 {
     let sum: u64 = weights.iter().sum();
     let steps = |weight: u64| usize::try_from(weight / STEP).unwrap_or(usize::MAX);
-    // Exact sum for each sum in steps.
+    // Indexed by a sum in units of `STEP`; holds the exact sum of one subset that reaches it.
     let mut sums: Vec<Option<u64>> = vec![None; steps(sum) + 1];
     sums[0] = Some(0);
     for weight in weights {

@@ -196,7 +196,7 @@ type Figure = fn(&Model) -> f64;
 const GROWING: [(&str, Figure); 4] = [
     ("gossip of a node", |model| model.gossip_bytes),
     ("map", |model| to_f64(model.map_bytes)),
-    // Chance decides which shards a tenth of the nodes owns, so the time is scaled to all shards.
+    // The number of shards that the dead nodes own is random, so the time is scaled to all shards.
     ("decision time scaled to all shards", |model| {
         model.decide_ms / f64::from(model.lost_shards.max(1)) * f64::from(model.shards)
     }),

@@ -28,12 +28,12 @@ pub(crate) struct Corpus {
     pub(crate) seed: u64,
 }
 
-/// A request for a repository to its owner, and to another node.
+/// The times of one repository request, sent to the owner and to a node that must forward it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Forward {
     /// Method and path.
     pub(crate) operation: String,
-    /// Milliseconds.
+    /// Milliseconds when the owner is asked.
     pub(crate) right: Distribution,
     pub(crate) wrong: Distribution,
 }
@@ -58,14 +58,14 @@ pub(crate) struct ScatterRow {
     /// Processor time of all nodes per pass, in seconds; the median of the passes.
     pub(crate) several_cpu: f64,
     pub(crate) one_cpu: f64,
-    /// Number of patterns with the same results on both.
+    /// Number of patterns for which several nodes and one node give the same results.
     pub(crate) same: usize,
 }
 
-/// Killed owners of shards without replicas.
+/// The recovery after owners of shards without replicas are killed.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Kill {
-    /// Seconds.
+    /// In seconds.
     pub(crate) heartbeat_timeout: f64,
     pub(crate) kills: Vec<Killed>,
 }
@@ -93,19 +93,19 @@ pub(crate) struct Killed {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Served {
     pub(crate) searches: usize,
-    /// Searches with another status than 200, or without an answer.
+    /// Searches with a status other than 200, or without an answer.
     pub(crate) failed: usize,
     /// Answers with `complete: false`.
     pub(crate) incomplete: usize,
-    /// Complete answers with other results than before.
+    /// Complete answers whose results differ from those before the change.
     pub(crate) different: usize,
-    /// Milliseconds.
+    /// Response times in milliseconds.
     pub(crate) times: Distribution,
     /// Description of the first wrong answer.
     pub(crate) example: Option<String>,
 }
 
-/// Killed nodes whose shards have copies.
+/// The recovery after nodes are killed whose shards have copies.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Replicas {
     pub(crate) kills: Vec<KilledCopy>,

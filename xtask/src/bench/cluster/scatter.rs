@@ -34,7 +34,7 @@ struct Pass {
     cpu: f64,
 }
 
-/// Alternates between both clusters.
+/// Alternates between the clusters, so that other load on the machine affects both.
 pub(super) fn measure(several: &World, one: &World, sets: &[Set]) -> Result<Scatter> {
     let idle = (quiet(several)?, quiet(one)?);
     let mut rows = Vec::new();
@@ -107,8 +107,8 @@ fn pass(world: &World, set: &Set) -> Result<Pass> {
     Ok(Pass { times, cpu: cpu(world)? - before })
 }
 
-/// Returns how many patterns have the same counts of documents, lines and matches on both, and warms up caches. The
-/// order is ignored, because results of equal rank are sorted by the time of indexing.
+/// Returns how many patterns have the same counts of documents, lines and matches on both clusters, and warms up
+/// caches. The order is ignored, because results of equal rank are sorted by the time of indexing.
 fn same(several: &World, one: &World, set: &Set) -> Result<usize> {
     let mut same = 0;
     for pattern in set.patterns {

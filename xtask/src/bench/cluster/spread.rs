@@ -1,5 +1,5 @@
-//! Splits the corpus into many repositories by folders: the largest ones are split until there are enough, and none is
-//! much larger than the others.
+//! Splits the corpus into many repositories by folder. The largest folders are split until there are enough
+//! repositories of similar size.
 
 use std::collections::BTreeMap;
 use std::fs;

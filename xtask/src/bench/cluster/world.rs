@@ -21,7 +21,7 @@ pub(crate) const HEARTBEAT_TIMEOUT: u64 = 10;
 const KEY: &str = "cluster.key";
 const PATIENCE: Duration = Duration::from_secs(180);
 const INDEX_DEADLINE: Duration = Duration::from_secs(1800);
-/// Interval between checks of repositories that are being indexed, because their list is long.
+/// Interval between polls during indexing. It is long because each poll lists all repositories.
 const LOOK_AT_INDEXING_EVERY: Duration = Duration::from_millis(500);
 
 /// Storage that outlives the nodes.

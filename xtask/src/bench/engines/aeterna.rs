@@ -31,7 +31,7 @@ pub(crate) struct Aeterna {
     started: Instant,
 }
 
-/// Progress of a repository's index.
+/// How far a repository has been indexed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// The text can be searched.

@@ -27,7 +27,7 @@ pub(crate) enum Want {
 }
 
 impl Want {
-    /// Returns the name in tables.
+    /// Returns the label for the report's tables.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::FirstPage => "first page",
@@ -48,7 +48,7 @@ pub(crate) struct Found {
 
 /// A search engine for file contents. Searches are case-sensitive.
 pub(crate) trait Engine {
-    /// Returns the name in tables.
+    /// Returns the label for the report's tables.
     fn name(&self) -> &'static str;
 
     /// Returns the supported kinds of results. Only the first one is used for patterns with millions of matches.

@@ -22,7 +22,7 @@ use crate::tools::{self, DebianProgram};
 /// Larger than any number of matches, so that none are omitted.
 const EVERY: u64 = 1_000_000_000;
 const START_DEADLINE: Duration = Duration::from_secs(120);
-/// Nanoseconds, which is how Go writes a `time.Duration` as JSON.
+/// Time limit of a search in nanoseconds, which is how Go writes a `time.Duration` as JSON.
 const WALL_TIME: u64 = 100_000_000_000;
 
 /// Whether definitions are indexed.

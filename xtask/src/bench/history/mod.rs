@@ -32,7 +32,6 @@ const PUSHES: usize = 10;
 /// Differing results that are printed for one query.
 const SHOWN_DIFFERENCES: usize = 3;
 
-/// Options of `cargo xtask bench history`.
 #[derive(clap::Args)]
 pub(super) struct Options {
     /// The folder with the git repositories, as DIR/NAME
@@ -41,7 +40,7 @@ pub(super) struct Options {
     /// The `aeterna` to start; the release binary is built when none is given
     #[arg(long, value_name = "FILE")]
     aeterna: Option<PathBuf>,
-    /// Words of changes, words of messages, and commits that are sampled from each repository
+    /// Number of changed words, message words and commits to sample from each repository
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
     samples: u16,
     /// Number of repositories for the last measurement; small ones are cut from the histories to reach it
@@ -76,7 +75,7 @@ impl Sample {
     }
 }
 
-/// Measures everything, and writes the table.
+/// Runs all measurements, and writes the table in `docs/benchmarks.md`.
 pub(super) fn run(options: &Options) -> Result<()> {
     let binary = aeterna::binary(options.aeterna.as_deref())?;
     let folder = paths::cache()?.join("bench/history");
@@ -84,7 +83,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let mut repositories = Repository::all_in(&options.repositories)?;
     let commits: usize = repositories.iter().map(|one| one.commits.len()).sum();
     let text = repositories.iter().map(Repository::text_bytes).sum::<Result<u64>>()?;
-    // The smallest repository is replaced by a copy that takes pushes.
+    // The smallest repository is replaced by a copy to which the benchmark can push.
     let pushed = repositories.iter_mut().min_by_key(|one| one.commits.len());
     let pushed = pushed.context("no repository")?;
     let (pushed_name, upstream) = (pushed.name.clone(), folder.join("pushed.git"));
@@ -205,7 +204,7 @@ fn index_code(binary: &Path, data: &Path, samples: &[Sample]) -> Result<()> {
         server.add(&repository.git_dir, &repository.name)?;
     }
     server.wait_until(Stage::Symbols, samples.len(), DEADLINE)?;
-    // This answer is complete when the last changes of all files are known.
+    // This answer becomes complete once the last change of every file is indexed.
     let client = Client::new(server.address());
     poll(&client, "updated:>1970 count:1", SLOW_POLL, |answer| answer["complete"] == true)?;
     section.done();
@@ -227,7 +226,7 @@ fn first_page(client: &Client, query: &str) -> Result<(Value, Duration)> {
     Ok((answer.json().with_context(|| format!("searching for {query}"))?, answer.elapsed))
 }
 
-/// Repeats a search until its answer is as wanted.
+/// Repeats a search until its answer meets a condition.
 fn poll(
     client: &Client,
     query: &str,
@@ -269,7 +268,7 @@ fn first_pages(client: &Client, samples: &[Sample], scope: &str) -> Result<Vec<S
     Ok(rows)
 }
 
-/// Times two searches at each sampled commit. The first one has to index what differs from earlier commits.
+/// Times two searches at each sampled commit. The first search has to index the files that earlier commits lack.
 fn at_commits(client: &Client, samples: &[Sample]) -> Result<Vec<String>> {
     let section = children::section("searching old commits");
     let (mut first, mut second, mut agreement) = (Vec::new(), Vec::new(), Agreement::default());
@@ -344,7 +343,7 @@ fn pushes(
 struct Agreement {
     queries: usize,
     equal: usize,
-    /// Results of git.
+    /// Number of results that git gave.
     expected: usize,
     missing: usize,
     extra: usize,

@@ -17,11 +17,11 @@ use crate::paths;
 
 /// Minimum length of a sampled word.
 const WORD_BYTES: usize = 8;
-/// Commits that are read for one word, before the history counts as having none.
+/// Maximum number of commits that are read to sample one word.
 const TRIES: usize = 200;
 /// Keeps the user's configuration from changing a diff.
 const PLAIN_DIFF: [&str; 4] = ["--no-ext-diff", "--no-textconv", "--diff-algorithm=myers", "-M"];
-/// Commits in one command line.
+/// Maximum number of commits passed in one command line.
 const COMMITS_PER_CALL: usize = 5_000;
 
 /// The result of one `git log -G`.

@@ -18,7 +18,7 @@ const OWNER: &str = "bench";
 const REPOSITORY: &str = "app";
 /// Size of the vocabulary. The frequency of a word depends on its rank, as in natural text.
 const WORDS: u64 = 60_000;
-/// Beginnings, middles and ends of syllables. They give words about as many different parts as in English.
+/// Beginnings, middles and ends of syllables. Words made of them have about as many distinct substrings as English.
 const BEGINNINGS: &str = "b bl br c ch cl cr d dr f fl fr g gl gr h j k l m n p pl pr qu r s sc sh sk sl sp st str t th tr v w";
 const MIDDLES: &str = "a ai e ea ee i o oa oo ou u ie y";
 const ENDS: &str = "b ck d ft g l ld m mp n nd ng nt p r rd rk rm rn s sh ss st t th x";

@@ -25,14 +25,14 @@ const BEGIN: &str = "<!-- written by `cargo xtask bench issues`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench issues`: end -->";
 const DEADLINE: Duration = Duration::from_secs(4 * 3600);
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-/// Interval between checks during indexing, because counting all issues takes the server a second.
+/// Interval between polls during indexing. It is long because counting all issues takes the server a second.
 const LOOK_WHILE_READING: Duration = Duration::from_secs(20);
-/// Searches of each kind.
+/// Number of searches of each kind.
 const SEARCHES: u64 = 200;
 /// Comments that are added and then searched for. Each adds a pack to the mirror, enough for two repacks.
 const COMMENTS: u64 = 120;
 
-/// Returns the query with this number.
+/// Builds the nth query of one kind.
 type Query = fn(u64) -> String;
 
 #[derive(clap::Args)]

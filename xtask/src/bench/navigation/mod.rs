@@ -1,4 +1,4 @@
-//! `cargo xtask bench navigation`: compares definitions and references with what compilers say.
+//! `cargo xtask bench navigation`: compares definitions and references with those that compilers report.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -30,7 +30,7 @@ pub(super) struct Options {
 pub(super) fn run(options: &Options) -> Result<()> {
     let section = children::section("bench: navigation");
     let root = paths::workspace()?;
-    // No figure depends on speed, so the build of the tests is good enough.
+    // No figure depends on speed, so the unoptimised build of the tests is reused.
     let arguments = [&["build", "--example", EXAMPLE][..], &build::AS_TESTED].concat();
     let program = build::run_cargo(&root, &arguments)?.program(EXAMPLE)?;
     let mut rows = Vec::new();

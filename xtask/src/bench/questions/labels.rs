@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-/// One half of the repositories. They alternate in alphabetical order.
+/// One half of the repositories. In alphabetical order, repositories are assigned to the halves alternately.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Half {
     #[default]

@@ -30,7 +30,6 @@ const INDEXING_DEADLINE: Duration = Duration::from_secs(3600);
 /// Timed passes over the kernel questions, after one pass that warms the page cache.
 const TIMED_PASSES: usize = 3;
 
-/// Options of `cargo xtask bench questions`.
 #[derive(clap::Args)]
 pub(super) struct Options {
     /// A checkout of MinishLab/semble, or its `benchmarks` folder; the default is the project's own questions

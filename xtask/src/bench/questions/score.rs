@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::bench::measure::to_f64;
 
-/// Files after this rank gain nothing.
+/// Files below this rank add nothing to the score.
 pub(super) const CUT: usize = 10;
 
 /// Returns whether `label` is `path` or its last components.

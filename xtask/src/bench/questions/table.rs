@@ -24,7 +24,7 @@ impl<'a> Outcome<'a> {
     }
 }
 
-/// The questions of a column.
+/// The subset of the questions that a column covers.
 #[derive(Clone, Copy)]
 enum Group<'a> {
     Half(Half),

@@ -59,7 +59,7 @@ const CASES: &[Case] = &[
         has: &["value: https://example.com\n", "path: /\n", "proxy-body-size: 1g"],
         lacks: &["64m"],
     },
-    // With `--reuse-values`, a release that an earlier chart installed has such values.
+    // `--reuse-values` leaves values null if the chart that installed the release did not have them.
     Case {
         values: "podSecurityContext: null\nsecurityContext: null\n\
                  ingress: {enabled: true, host: example.com, path: null, annotations: null}",
