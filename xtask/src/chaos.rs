@@ -25,7 +25,7 @@ const BRIDGE: &str = "chaos";
 const SERVERS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 const NETWORK: &str = "10.77.0.0/24";
 const FOLDER_PREFIX: &str = "aeterna-chaos-";
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Seed, minutes and copies of the short runs. They are long enough for most kinds of faults, in an order that depends
 /// on the seed.
@@ -121,7 +121,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
     servers.describe(&mut command);
     let running = Running::start(&mut command)?;
-    let status = servers.keep_up(running)?;
+    let status = servers.supervise(running)?;
     children::succeeded(&command, status)?;
     section.done();
     Ok(())
@@ -186,12 +186,12 @@ impl Supervised {
     }
 
     fn write_pids(&self) -> Result<()> {
-        write_whole(&self.postgres_pid(), self.postgres.pid()?)?;
-        write_whole(&self.s3_pid(), self.s3.pid()?)
+        write_atomically(&self.postgres_pid(), self.postgres.pid()?)?;
+        write_atomically(&self.s3_pid(), self.s3.pid()?)
     }
 
     /// Restarts the servers until the run ends.
-    fn keep_up(&mut self, mut running: Running) -> Result<std::process::ExitStatus> {
+    fn supervise(&mut self, mut running: Running) -> Result<std::process::ExitStatus> {
         loop {
             if running.has_ended()? {
                 return running.wait();
@@ -203,13 +203,13 @@ impl Supervised {
             if self.postgres.revive()? | self.s3.revive()? {
                 self.write_pids()?;
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 }
 
 /// Replaces the file atomically, so that readers never see a partial one.
-fn write_whole(path: &Path, pid: Pid) -> Result<()> {
+fn write_atomically(path: &Path, pid: Pid) -> Result<()> {
     let new = path.with_extension("new");
     fs::write(&new, pid.to_string())?;
     fs::rename(&new, path).with_context(|| format!("cannot write {}", path.display()))

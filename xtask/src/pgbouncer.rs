@@ -21,7 +21,7 @@ const PGBOUNCER: DebianProgram = DebianProgram {
     needed_for: "the tests of the catalog behind a pooler",
 };
 const START_DEADLINE: Duration = Duration::from_secs(20);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A running server. Dropping it stops it and deletes its files.
 pub(crate) struct PgBouncer {
@@ -66,7 +66,7 @@ impl PgBouncer {
             if running.has_ended()? || Instant::now() >= until {
                 bail!("PgBouncer does not start; it said:\n{}", fs::read_to_string(&log)?);
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         let mut server = Server::new("PgBouncer", Signal::SIGINT);
         server.runs(running);

@@ -25,7 +25,7 @@ const SEAWEEDFS: tools::PypiTool = tools::PypiTool {
 };
 const FOLDER_PREFIX: &str = "aeterna-test-s3-";
 const START_DEADLINE: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const STARTS_TRIED: usize = 3;
 const BUCKET: &str = "tests";
 
@@ -208,7 +208,7 @@ impl S3 {
                 let last: Vec<&str> = last.into_iter().rev().collect();
                 bail!("not ready within {START_DEADLINE:?}; it said:\n{}", last.join("\n"));
             }
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 }

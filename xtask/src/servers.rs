@@ -15,7 +15,7 @@ use crate::paths;
 
 const STOP_DEADLINE: Duration = Duration::from_secs(20);
 const START_DEADLINE: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const STARTS_AGAIN: usize = 20;
 const START_AGAIN: Duration = Duration::from_millis(250);
 
@@ -139,7 +139,7 @@ pub(crate) fn start_http(command: &mut Command, ready: &str, log: &Path) -> Resu
         if server.has_ended()? || Instant::now() >= until {
             bail!("not ready within {START_DEADLINE:?}; it said:\n{}", fs::read_to_string(log)?);
         }
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
     Ok(server)
 }

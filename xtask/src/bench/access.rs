@@ -31,7 +31,7 @@ struct Figures {
 /// Maximum time of a search with policies, as a multiple of one without.
 const SEARCH: f64 = 1.1;
 
-/// Output of `index/examples/visible.rs`. Each time is the mean over the queries of their median times.
+/// Output of `index/examples/visible.rs`. Times are means of the median times of several queries.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Searches {

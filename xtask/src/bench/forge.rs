@@ -29,7 +29,7 @@ const OWNER: &str = "bench";
 /// Word that occurs once in each repository.
 const WORD: &str = "needleofabench";
 /// Intervals between checks for a single change, and for many repositories, which costs the server more.
-const LOOK_EVERY: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
+const POLL_INTERVAL: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
 const DEADLINE: Duration = Duration::from_secs(3600);
 /// A repository is fetched again by every sync until its last push is this old.
 const SETTLED: Duration = Duration::from_secs(25);
@@ -93,13 +93,13 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let url = format!("http://{}/{OWNER}", bench.gitea.address());
     let connected = bench.spent(|| {
         bench.client.post("/api/v1/connections", &json!({"url": url}))?.json()?;
-        bench.until(LOOK_EVERY[1], || Ok(bench.count(WORD)? == options.repositories as u64))
+        bench.until(POLL_INTERVAL[1], || Ok(bench.count(WORD)? == options.repositories as u64))
     })?;
     section.done();
     let section = children::section("bench: a round without changes");
     std::thread::sleep(SETTLED);
     bench.listed()?;
-    bench.until(LOOK_EVERY[1], || bench.is_idle())?;
+    bench.until(POLL_INTERVAL[1], || bench.is_idle())?;
     let round = bench.spent(|| bench.listed())?;
     section.done();
     let section = children::section("bench: changes");
@@ -168,7 +168,7 @@ impl Bench {
         let before = self.connection()?;
         let id = before["id"].as_str().context("a connection without an id")?;
         self.client.post(&format!("/api/v1/connections/{id}/sync"), &json!({}))?;
-        self.until(LOOK_EVERY[0], || Ok(self.connection()?["listedAt"] != before["listedAt"]))
+        self.until(POLL_INTERVAL[0], || Ok(self.connection()?["listedAt"] != before["listedAt"]))
     }
 
     fn is_idle(&self) -> Result<bool> {
@@ -182,7 +182,7 @@ impl Bench {
         let seen = |what, change: &dyn Fn() -> Result<()>, query: &str, count: u64| {
             change()?;
             let started = Instant::now();
-            self.until(LOOK_EVERY[0], || Ok(self.count(query)? == count))?;
+            self.until(POLL_INTERVAL[0], || Ok(self.count(query)? == count))?;
             anyhow::Ok((what, started.elapsed().as_secs_f64()))
         };
         let push = || push(&self.forge, "r0", "pushedlater");

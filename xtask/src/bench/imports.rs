@@ -14,7 +14,7 @@ use super::corpus::{Corpus, git};
 use crate::children::{self, Running};
 
 /// Limit on sampling attempts, so that a corpus without text causes an error instead of an endless loop.
-const MOST_TRIES: usize = 100_000;
+const MAX_TRIES: usize = 100_000;
 
 /// Copies a bare repository, to which new commits can then be pushed.
 pub(crate) fn clone_bare(git_dir: &Path, to: &Path) -> Result<()> {
@@ -57,7 +57,7 @@ pub(crate) fn commit_changes(
 ) -> Result<()> {
     let mut import = commit_on_head(git_dir, token)?;
     let mut changed = BTreeSet::new();
-    for _ in 0..MOST_TRIES {
+    for _ in 0..MAX_TRIES {
         if changed.len() == count {
             return import.finish();
         }

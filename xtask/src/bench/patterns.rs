@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// Largest file from which patterns are sampled, in bytes.
 const LARGEST_FILE: u64 = 1 << 20;
 /// Limit on sampling attempts, so that a corpus without text causes an error instead of an endless loop.
-const MOST_TRIES: usize = 100_000;
+const MAX_TRIES: usize = 100_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Kind {
@@ -88,7 +88,7 @@ impl<'a> Sampler<'a> {
     ) -> Result<Vec<Pattern>> {
         let mut seen = BTreeSet::new();
         let mut patterns = Vec::new();
-        for _ in 0..MOST_TRIES {
+        for _ in 0..MAX_TRIES {
             if patterns.len() == count {
                 return Ok(patterns);
             }

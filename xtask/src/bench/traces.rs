@@ -24,7 +24,7 @@ const BEGIN: &str = "<!-- written by `cargo xtask bench traces`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench traces`: end -->";
 const DEADLINE: Duration = Duration::from_secs(3600);
 /// Maximum percentage by which a trace for every request may slow down a first page.
-const MOST_PERCENT: f64 = 5.0;
+const MAX_PERCENT: f64 = 5.0;
 const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
 /// Milliseconds between two batches of spans. The interval is short, so that a server sends them during its own turn.
 const SEND_EVERY: &str = "200";
@@ -168,9 +168,9 @@ fn table(measured: &str, all: &[Measured], options: &Options) -> Result<String> 
             "| {name} | {p50:.2} ms | {p95:.2} ms | {mean:.2} ms | {more:+.1} % | {cpu:.2} ms |"
         )?;
     }
-    let is_met = times.last().is_some_and(|traced| percent(traced) <= MOST_PERCENT);
+    let is_met = times.last().is_some_and(|traced| percent(traced) <= MAX_PERCENT);
     let word = if is_met { "met" } else { "**missed**" };
-    writeln!(text, "\nAt most {MOST_PERCENT} % more with a trace of every request: {word}.")?;
+    writeln!(text, "\nAt most {MAX_PERCENT} % more with a trace of every request: {word}.")?;
     Ok(text)
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-const MOST_LINES: usize = 650;
+const MAX_LINES: usize = 650;
 
 pub(super) fn check(root: &Path) -> Result<()> {
     let files = super::files(root, ".rs")?;
@@ -15,9 +15,9 @@ pub(super) fn check(root: &Path) -> Result<()> {
             .with_context(|| format!("cannot read {}", file.display()))?;
         let lines = text.lines().count();
         let is_generated = text.lines().next().is_some_and(|line| line.contains("@generated"));
-        if lines > MOST_LINES && !is_generated {
+        if lines > MAX_LINES && !is_generated {
             problems.push(format!(
-                "{} has {lines} lines, more than {MOST_LINES}: split it by idea",
+                "{} has {lines} lines, more than {MAX_LINES}: split it by idea",
                 file.display()
             ));
         }

@@ -54,7 +54,7 @@ struct Outcome {
 }
 
 /// One scenario: destroys a store, restores it, and checks the cluster's content.
-type Play = fn(&mut Drill) -> Result<Outcome>;
+type Scenario = fn(&mut Drill) -> Result<Outcome>;
 
 /// Starts a cluster, and destroys and restores parts of it.
 pub(crate) fn run(options: &Options) -> Result<()> {
@@ -83,7 +83,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     section.done();
 
     let mut drill = Drill { world, contents, database, bucket, folder };
-    let losses: [(&str, Play); 4] = [
+    let losses: [(&str, Scenario); 4] = [
         ("database", Drill::lose_database),
         ("bucket", Drill::lose_bucket),
         ("repository removed by mistake", Drill::remove_by_mistake),

@@ -43,7 +43,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let release = Release::new(&options.namespace, &options.values)?;
     step("three pods form a cluster", || {
         release.install(NODES, options.upgrade_from.as_deref())?;
-        release.wait_until_whole(NODES)
+        release.wait_until_ready(NODES)
     })?;
     step("repositories are found through the service", || {
         release.start_client()?;
@@ -55,19 +55,19 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     };
     under_load("a deleted pod returns", &|| {
         release.replace_pod(1)?;
-        release.wait_until_whole(NODES)
+        release.wait_until_ready(NODES)
     })?;
     under_load("an upgrade replaces every pod", &|| {
         release.upgrade(NODES)?;
-        release.wait_until_whole(NODES)
+        release.wait_until_ready(NODES)
     })?;
     under_load("three nodes become five", &|| {
         release.upgrade(MORE_NODES)?;
-        release.wait_until_whole(MORE_NODES)
+        release.wait_until_ready(MORE_NODES)
     })?;
     under_load("five nodes become three", &|| {
         release.upgrade(NODES)?;
-        release.wait_until_whole(NODES)?;
+        release.wait_until_ready(NODES)?;
         release.forget(NODES..MORE_NODES)
     })?;
     match (&options.kill_node, &options.start_node) {
@@ -75,7 +75,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
             let node = release.lose_node(kill)?;
             while_searching(&release, || Ok(()))?;
             release.return_node(&node, start)?;
-            while_searching(&release, || release.wait_until_whole(NODES))
+            while_searching(&release, || release.wait_until_ready(NODES))
         })?,
         _ => println!("\nno Kubernetes node is killed: --kill-node and --start-node say how"),
     }

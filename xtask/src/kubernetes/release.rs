@@ -21,8 +21,8 @@ const FULL_NAME: &str = "xtask-aeterna";
 const CLIENT: &str = "xtask-client";
 const REPOSITORIES: &str = "xtask-repositories";
 /// Longest time until the cluster has recovered from a change.
-const PATIENCE: Duration = Duration::from_secs(300);
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The release, whether it is installed or not.
 pub(super) struct Release {
@@ -85,8 +85,8 @@ impl Release {
     }
 
     /// Waits until this many pods are up to date and ready, and every node is serving.
-    pub(super) fn wait_until_whole(&self, nodes: usize) -> Result<()> {
-        let timeout = format!("--timeout={}s", PATIENCE.as_secs());
+    pub(super) fn wait_until_ready(&self, nodes: usize) -> Result<()> {
+        let timeout = format!("--timeout={}s", WAIT_TIMEOUT.as_secs());
         let set = format!("statefulset/{FULL_NAME}");
         children::output(&mut self.kubectl(&["rollout", "status", &set, &timeout]))?;
         eventually(|| {
@@ -212,7 +212,7 @@ impl Release {
 
     fn wait_for(&self, what: &str, object: &str) -> Result<()> {
         let (what, timeout) =
-            (format!("--for={what}"), format!("--timeout={}s", PATIENCE.as_secs()));
+            (format!("--for={what}"), format!("--timeout={}s", WAIT_TIMEOUT.as_secs()));
         children::output(&mut self.kubectl(&["wait", &what, &timeout, object])).map(drop)
     }
 }
@@ -223,15 +223,15 @@ fn shell(command: &str, node: &str) -> Result<()> {
 
 /// Retries until an attempt succeeds, and returns the last error after a timeout.
 pub(super) fn eventually(mut attempt: impl FnMut() -> Result<()>) -> Result<()> {
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + WAIT_TIMEOUT;
     loop {
         match attempt() {
             Ok(()) => return Ok(()),
             Err(error) if children::interrupted().is_some() => return Err(error),
             Err(error) if Instant::now() > until => {
-                return Err(error.context(format!("it still fails after {PATIENCE:?}")));
+                return Err(error.context(format!("it still fails after {WAIT_TIMEOUT:?}")));
             }
-            Err(_) => std::thread::sleep(LOOK_EVERY),
+            Err(_) => std::thread::sleep(POLL_INTERVAL),
         }
     }
 }

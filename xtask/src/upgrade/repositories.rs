@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde_json::{Value, json};
 
-use crate::bench::cluster::node::stay;
+use crate::bench::cluster::node::poll_pause;
 use crate::bench::cluster::spread::Part;
 use crate::bench::http::Client;
 use crate::children;
@@ -23,7 +23,7 @@ const LARGE_LINE: &str = "a line of a large file\n";
 const LARGE: &str = "docs/large.txt";
 const SOURCE: &str = "src/lib.rs";
 /// Longest time until something is indexed, including its symbols.
-const PATIENCE: Duration = Duration::from_secs(120);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(crate) struct Repositories {
     folder: PathBuf,
@@ -41,7 +41,7 @@ pub(crate) struct Found {
 
 impl Found {
     /// Returns whether the answer is marked as incomplete, with a reason.
-    pub(crate) fn says_why(&self) -> bool {
+    pub(crate) fn has_reason(&self) -> bool {
         !self.is_complete && self.skipped.as_array().is_some_and(|skipped| !skipped.is_empty())
     }
 }
@@ -197,7 +197,7 @@ fn finds(client: &Client, query: &str, wanted: &BTreeSet<String>) -> Result<()> 
         if found.is_complete && found.files != *wanted {
             bail!("{query} finds {:?} and not {wanted:?}", found.files);
         }
-        if !found.is_complete && !found.says_why() {
+        if !found.is_complete && !found.has_reason() {
             bail!("the answer for {query} is not complete, and does not say why");
         }
         Ok(found.is_complete)
@@ -205,12 +205,12 @@ fn finds(client: &Client, query: &str, wanted: &BTreeSet<String>) -> Result<()> 
 }
 
 pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + WAIT_TIMEOUT;
     while !holds()? {
         if Instant::now() > until {
-            bail!("{what} after {PATIENCE:?}");
+            bail!("{what} after {WAIT_TIMEOUT:?}");
         }
-        stay()?;
+        poll_pause()?;
     }
     Ok(())
 }

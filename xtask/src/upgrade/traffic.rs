@@ -56,7 +56,7 @@ impl Traffic<'_> {
             searches += 1;
             match found.is_complete {
                 true if found.files == wanted => {}
-                false if found.says_why() && found.files.is_subset(&wanted) => {
+                false if found.has_reason() && found.files.is_subset(&wanted) => {
                     incomplete += 1;
                     println!("node-{} leaves out: {}", place + 1, found.skipped);
                 }

@@ -50,7 +50,7 @@ fn targets<'a>(world: &World, parts: &'a [Part]) -> Result<Vec<Target<'a>>> {
         let shard = known["shard"].as_u64().and_then(|shard| usize::try_from(shard).ok());
         let shard = shard.and_then(|shard| shards.get(shard));
         let owner = shard.and_then(|shard| shard.owner.as_deref());
-        let owner = world.place_of(owner.context("a repository without an owner")?)?;
+        let owner = world.index_of(owner.context("a repository without an owner")?)?;
         Ok(Target { id, owner, part })
     };
     parts.iter().step_by(step).take(REPOSITORIES).map(target).collect()

@@ -27,7 +27,7 @@ pub(super) fn measure(
     let number = shard_of(world, large)?;
     let before = world.shards(0)?;
     let owner = before[number].owner.clone().context("the large repository has no owner")?;
-    let victim = world.place_of(&owner)?;
+    let victim = world.index_of(&owner)?;
     let via = (victim + 1) % world.nodes.len();
     let answers = answers(world, via, patterns)?;
     let restored = restored(world, victim)?;

@@ -21,7 +21,7 @@ pub(super) const PER_SECOND: u32 = 50;
 /// Number of clients, which limits the concurrent searches.
 const CLIENTS: usize = 24;
 /// A run is valid only if it sent at least this share of the planned searches.
-const LEAST_OF_RATE: f64 = 0.95;
+const MIN_SHARE_SENT: f64 = 0.95;
 /// Maximum number of differing answers that are printed.
 const SHOWN: usize = 20;
 /// The JSON that separates the results from the rest of an answer.
@@ -39,7 +39,7 @@ const RESULT: &[u8] = b"{\"type\":\"";
 
 /// A pattern with its expected results, sorted by their bytes; `None` if there is more than one page. The content and
 /// order of a first page depend on the number of nodes that contribute to it.
-pub(super) struct Question {
+pub(super) struct Expectation {
     pattern: Pattern,
     results: Option<Vec<Vec<u8>>>,
 }
@@ -85,7 +85,7 @@ pub(super) fn parse_answer(answer: &Answer) -> Result<SearchAnswer> {
 }
 
 /// Records the expected answer for every pattern, while the cluster is undisturbed.
-pub(super) fn questions(world: &World, patterns: &[Pattern]) -> Result<Vec<Question>> {
+pub(super) fn expectations(world: &World, patterns: &[Pattern]) -> Result<Vec<Expectation>> {
     let client = world.running().next().context("no node runs")?.client();
     let ask = |pattern: &Pattern| {
         let parsed = parse_answer(&aeterna::search(client, pattern, Want::FirstPage, None)?)?;
@@ -94,7 +94,10 @@ pub(super) fn questions(world: &World, patterns: &[Pattern]) -> Result<Vec<Quest
         }
         let is_all = parsed.about["nextCursor"].is_null()
             && parsed.about["stats"]["documentCount"]["relation"] == "eq";
-        Ok(Question { pattern: pattern.clone(), results: is_all.then(|| sorted(&parsed.results)) })
+        Ok(Expectation {
+            pattern: pattern.clone(),
+            results: is_all.then(|| sorted(&parsed.results)),
+        })
     };
     patterns.iter().map(ask).collect()
 }
@@ -139,7 +142,7 @@ struct Seen {
 
 struct Load<'a> {
     rotation: &'a Rotation,
-    questions: &'a [Question],
+    expectations: &'a [Expectation],
     begun: Instant,
     is_over: AtomicBool,
     ticket: AtomicU64,
@@ -149,12 +152,12 @@ struct Load<'a> {
 /// Sends searches while `work` runs. Returns its result, and statistics of the answers.
 pub(super) fn while_searching<T>(
     rotation: &Rotation,
-    questions: &[Question],
+    expectations: &[Expectation],
     work: impl FnOnce() -> Result<T>,
 ) -> Result<(T, Served)> {
     let load = Load {
         rotation,
-        questions,
+        expectations,
         begun: Instant::now(),
         is_over: AtomicBool::new(false),
         ticket: AtomicU64::new(0),
@@ -172,7 +175,7 @@ pub(super) fn while_searching<T>(
     let wanted = load.begun.elapsed().as_secs_f64() * f64::from(PER_SECOND);
     let seen = load.seen.into_inner();
     let searches = seen.times.len() + seen.failed;
-    if (searches as f64) < wanted * LEAST_OF_RATE {
+    if (searches as f64) < wanted * MIN_SHARE_SENT {
         println!("warning: {searches} searches were asked instead of {wanted:.0}: clients waited");
     }
     let served = Served {
@@ -210,18 +213,18 @@ impl Load<'_> {
                 return;
             }
             let place = self.rotation.take();
-            let number = usize::try_from(ticket).unwrap_or_default() % self.questions.len();
-            self.ask(&clients[place], place, &self.questions[number]);
+            let number = usize::try_from(ticket).unwrap_or_default() % self.expectations.len();
+            self.ask(&clients[place], place, &self.expectations[number]);
         }
     }
 
-    fn ask(&self, client: &Client, place: usize, question: &Question) {
+    fn ask(&self, client: &Client, place: usize, expectation: &Expectation) {
         let started = Instant::now();
-        let answer = aeterna::search(client, &question.pattern, Want::FirstPage, None);
+        let answer = aeterna::search(client, &expectation.pattern, Want::FirstPage, None);
         let elapsed = started.elapsed();
         let parsed = answer.and_then(|answer| parse_answer(&answer));
         let mut seen = self.seen();
-        let wrong = match (&parsed, &question.results) {
+        let wrong = match (&parsed, &expectation.results) {
             (Err(error), _) => {
                 seen.failed += 1;
                 Some(format!("{error:#}"))
@@ -242,7 +245,7 @@ impl Load<'_> {
         if let Some(wrong) = wrong {
             let after = self.begun.elapsed().as_secs_f64();
             let wrong: String = wrong.chars().take(SHOWN_OF_ANSWER).collect();
-            let text = &question.pattern.text;
+            let text = &expectation.pattern.text;
             let wrong = format!("after {after:.1} s, node-{}, `{text}`: {wrong}", place + 1);
             let count = seen.failed + seen.incomplete + seen.different;
             if count <= SHOWN {

@@ -19,7 +19,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use clap::ValueEnum;
 
-use self::load::Question;
+use self::load::Expectation;
 use self::results::ClusterRun;
 use self::scatter::Set;
 use self::spread::Part;
@@ -160,8 +160,8 @@ impl<'a> Bench<'a> {
         let mut world = self.world("several", backing, nodes, copies, &self.parts)?;
         if self.wants(Row::Rebalance) {
             let section = children::section("bench: more nodes");
-            let questions = self.questions(&world)?;
-            run.rebalance = Some(rebalance::measure(&mut world, &questions)?);
+            let expectations = self.expectations(&world)?;
+            run.rebalance = Some(rebalance::measure(&mut world, &expectations)?);
             run.save(file)?;
             section.done();
         }
@@ -205,8 +205,8 @@ impl<'a> Bench<'a> {
         Ok(world)
     }
 
-    fn questions(&self, world: &World) -> Result<Vec<Question>> {
-        load::questions(world, self.some(LOAD_PATTERNS)?)
+    fn expectations(&self, world: &World) -> Result<Vec<Expectation>> {
+        load::expectations(world, self.some(LOAD_PATTERNS)?)
     }
 
     fn some(&self, count: usize) -> Result<&[Pattern]> {
@@ -251,15 +251,15 @@ impl<'a> Bench<'a> {
         }
         world.copied()?;
         section.done();
-        let questions = self.questions(world)?;
+        let expectations = self.expectations(world)?;
         if self.wants(Row::Replicas) {
             let section = children::section("bench: a node with copies killed");
-            run.replicas = Some(replicas::measure(world, &questions)?);
+            run.replicas = Some(replicas::measure(world, &expectations)?);
             section.done();
         }
         if self.wants(Row::Rolling) {
             let section = children::section("bench: a rolling restart");
-            run.rolling = Some(rolling::measure(world, &questions)?);
+            run.rolling = Some(rolling::measure(world, &expectations)?);
             section.done();
         }
         Ok(())

@@ -18,7 +18,7 @@ use crate::servers;
 const START_DEADLINE: Duration = Duration::from_secs(60);
 /// Longer than the default of `http.shutdown_timeout_seconds`.
 const STOP_DEADLINE: Duration = Duration::from_secs(90);
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A node of a cluster, running or not. It keeps its addresses when its process ends.
 pub(crate) struct Node {
@@ -74,7 +74,7 @@ impl Node {
             if ended.is_some() || Instant::now() > until {
                 bail!("{} does not start; its log is {}", self.name, log.display());
             }
-            stay()?;
+            poll_pause()?;
         }
         self.process = Some(process);
         Ok(())
@@ -160,10 +160,10 @@ impl Node {
 }
 
 /// Sleeps between two polls. Returns an error if this program has received a signal.
-pub(crate) fn stay() -> Result<()> {
+pub(crate) fn poll_pause() -> Result<()> {
     if let Some(signal) = children::interrupted() {
         bail!("stopped by signal {signal}");
     }
-    std::thread::sleep(LOOK_EVERY);
+    std::thread::sleep(POLL_INTERVAL);
     Ok(())
 }

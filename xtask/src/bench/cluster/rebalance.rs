@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use serde_json::json;
 
-use super::load::{self, Question, Rotation};
+use super::load::{self, Expectation, Rotation};
 use super::results::Rebalance;
 use super::world::{Shard, World};
 
@@ -18,11 +18,11 @@ const OVERHEAD: u64 = 1 << 20;
 /// Granularity in bytes for computing the minimum weight that must move.
 const STEP: u64 = 64 << 10;
 
-pub(super) fn measure(world: &mut World, questions: &[Question]) -> Result<Rebalance> {
+pub(super) fn measure(world: &mut World, expectations: &[Expectation]) -> Result<Rebalance> {
     let from = world.nodes.len();
     let rotation = Rotation::without(world, &[]);
     let before = world.shards(0)?;
-    let ((seconds, after), served) = load::while_searching(&rotation, questions, || {
+    let ((seconds, after), served) = load::while_searching(&rotation, expectations, || {
         std::thread::sleep(MARGIN);
         world.add_node()?;
         world.add_node()?;

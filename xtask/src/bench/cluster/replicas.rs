@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
-use super::load::{self, Question, Rotation};
+use super::load::{self, Expectation, Rotation};
 use super::results::{KilledCopy, Replicas};
 use super::world::{World, shards};
 
@@ -13,7 +13,7 @@ const MARGIN: Duration = Duration::from_secs(3);
 
 /// Kills the Raft leader, and then another node. Clients only use the remaining nodes, because a dying node cannot
 /// answer its open requests.
-pub(super) fn measure(world: &mut World, questions: &[Question]) -> Result<Replicas> {
+pub(super) fn measure(world: &mut World, expectations: &[Expectation]) -> Result<Replicas> {
     let mut kills = Vec::new();
     for victim in ["the leader", "another node"] {
         world.settled(0)?;
@@ -27,7 +27,7 @@ pub(super) fn measure(world: &mut World, questions: &[Question]) -> Result<Repli
         let rotation = Rotation::without(world, &[place]);
         let name = world.nodes[place].name.clone();
         println!("killing {name}, {victim}");
-        let (owned, served) = load::while_searching(&rotation, questions, || {
+        let (owned, served) = load::while_searching(&rotation, expectations, || {
             std::thread::sleep(MARGIN);
             let killed = Instant::now();
             world.nodes[place].kill()?;

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use super::load::{self, Question, Rotation};
+use super::load::{self, Expectation, Rotation};
 use super::results::Rolling;
 use super::world::World;
 
@@ -13,12 +13,12 @@ const MARGIN: Duration = Duration::from_secs(3);
 
 /// Takes each node out of the load balancer when it is told to stop, as Kubernetes does. The next node follows once
 /// `aeterna cluster status` would succeed: the node is back, and every shard has its copies.
-pub(super) fn measure(world: &mut World, questions: &[Question]) -> Result<Rolling> {
+pub(super) fn measure(world: &mut World, expectations: &[Expectation]) -> Result<Rolling> {
     world.settled(0)?;
     world.copied()?;
     let rotation = Rotation::without(world, &[]);
     let begun = Instant::now();
-    let (longest_stop, served) = load::while_searching(&rotation, questions, || {
+    let (longest_stop, served) = load::while_searching(&rotation, expectations, || {
         std::thread::sleep(MARGIN);
         let mut longest = Duration::ZERO;
         for place in 0..world.nodes.len() {

@@ -122,14 +122,14 @@ fn same(several: &World, one: &World, set: &Set) -> Result<usize> {
             Ok(about)
         };
         let (mut of_several, mut of_one) = (ask(several)?, ask(one)?);
-        leave_out_bounds(&mut of_several, &mut of_one);
+        remove_lower_bounds(&mut of_several, &mut of_one);
         same += usize::from(of_several == of_one);
     }
     Ok(same)
 }
 
 /// Removes counts for which either answer only has a lower bound, because the bounds depend on when counting stopped.
-fn leave_out_bounds(one: &mut Value, other: &mut Value) {
+fn remove_lower_bounds(one: &mut Value, other: &mut Value) {
     let is_bound = |about: &Value, name: &str| about["stats"][name]["relation"] == "gte";
     for name in ["documentCount", "lineCount", "matchCount"] {
         if is_bound(one, name) || is_bound(other, name) {
@@ -164,7 +164,7 @@ mod tests {
             serde_json::json!({"complete": complete, "stats": {"documentCount": documents}})
         };
         let are_same = |mut one: Value, mut other: Value| {
-            leave_out_bounds(&mut one, &mut other);
+            remove_lower_bounds(&mut one, &mut other);
             one == other
         };
         assert!(are_same(about(50, "gte", true), about(61, "gte", true)));

@@ -17,7 +17,7 @@ const LARGEST_PART: u64 = 50;
 /// A folder below this fraction (1/n) of the corpus does not become a separate repository.
 const SMALLEST_PART: u64 = 1000;
 /// Largest file that the benchmark reads from a repository, in bytes.
-const READ_AT_MOST: u64 = 16 << 10;
+const MAX_READ_BYTES: u64 = 16 << 10;
 
 /// A repository with a part of the corpus.
 pub(crate) struct Part {
@@ -99,7 +99,7 @@ pub(super) fn repositories(corpus: &Corpus, folder: &Path) -> Result<Vec<Part>> 
         if !is_done {
             imports::make_part(&corpus.tree, &group.folder, &files, &git_dir)?;
         }
-        let small = group.files.iter().filter(|(_, bytes)| *bytes <= READ_AT_MOST);
+        let small = group.files.iter().filter(|(_, bytes)| *bytes <= MAX_READ_BYTES);
         let (file, _) = small.max_by_key(|(_, bytes)| *bytes).unwrap_or(&group.files[0]);
         let file = file.strip_prefix(&group.folder).unwrap_or(file);
         let file = file.to_string_lossy().into_owned();

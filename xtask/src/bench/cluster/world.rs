@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde_json::{Value, json};
 
-use super::node::{Launch, Node, stay};
+use super::node::{Launch, Node, poll_pause};
 use super::spread::Part;
 use crate::children;
 use crate::postgres::Postgres;
@@ -19,10 +19,10 @@ pub(crate) const SHARDS: u32 = 64;
 /// Seconds without a heartbeat after which a node counts as dead: the default.
 pub(crate) const HEARTBEAT_TIMEOUT: u64 = 10;
 const KEY: &str = "cluster.key";
-const PATIENCE: Duration = Duration::from_secs(180);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(180);
 const INDEX_DEADLINE: Duration = Duration::from_secs(1800);
 /// Interval between polls during indexing. It is long because each poll lists all repositories.
-const LOOK_AT_INDEXING_EVERY: Duration = Duration::from_millis(500);
+const INDEXING_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Storage that outlives the nodes.
 pub(crate) enum Backing {
@@ -239,7 +239,7 @@ impl World {
         }
         let until = Instant::now() + INDEX_DEADLINE;
         loop {
-            std::thread::sleep(LOOK_AT_INDEXING_EVERY);
+            std::thread::sleep(INDEXING_POLL_INTERVAL);
             let lists = nodes.iter().map(|node| repositories(node)).collect::<Result<Vec<_>>>()?;
             let mut all = lists.iter().flat_map(BTreeMap::values);
             if let Some(failed) = all.find(|one| one["state"] == "error") {
@@ -259,7 +259,7 @@ impl World {
                     parts.len()
                 );
             }
-            stay()?;
+            poll_pause()?;
         }
     }
 
@@ -273,7 +273,7 @@ impl World {
     }
 
     /// Returns the index of the node with this name.
-    pub(crate) fn place_of(&self, name: &str) -> Result<usize> {
+    pub(crate) fn index_of(&self, name: &str) -> Result<usize> {
         let place = self.nodes.iter().position(|node| node.name == name);
         place.with_context(|| format!("{name} is no node of this cluster"))
     }
@@ -283,7 +283,7 @@ impl World {
         self.wait("led", |world| {
             for node in world.running() {
                 if let Some(leader) = node.status()?["raft"]["leader"].as_str() {
-                    return world.place_of(leader).map(Some);
+                    return world.index_of(leader).map(Some);
                 }
             }
             Ok(None)
@@ -295,16 +295,16 @@ impl World {
         what: &str,
         mut look: impl FnMut(&Self) -> Result<Option<T>>,
     ) -> Result<T> {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + WAIT_TIMEOUT;
         loop {
             if let Some(found) = look(self)? {
                 return Ok(found);
             }
             if Instant::now() > until {
                 let status = self.running().next().map(Node::status);
-                bail!("not {what} after {PATIENCE:?}: {status:?}");
+                bail!("not {what} after {WAIT_TIMEOUT:?}: {status:?}");
             }
-            stay()?;
+            poll_pause()?;
         }
     }
 

@@ -24,9 +24,9 @@ use self::forge::{Forge, word};
 const BEGIN: &str = "<!-- written by `cargo xtask bench issues`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench issues`: end -->";
 const DEADLINE: Duration = Duration::from_secs(4 * 3600);
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Interval between polls during indexing. It is long because counting all issues takes the server a second.
-const LOOK_WHILE_READING: Duration = Duration::from_secs(20);
+const INDEXING_POLL_INTERVAL: Duration = Duration::from_secs(20);
 /// Number of searches of each kind.
 const SEARCHES: u64 = 200;
 /// Comments that are added and then searched for. Each adds a pack to the mirror, enough for two repacks.
@@ -62,7 +62,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let started = Instant::now();
     let connection = json!({"url": forge.url(), "kind": "gitea", "filter": {"issues": true}});
     client.post("/api/v1/connections", &connection)?.json()?;
-    until(LOOK_WHILE_READING, || Ok(all(&client)? == options.issues))?;
+    until(INDEXING_POLL_INTERVAL, || Ok(all(&client)? == options.issues))?;
     let reading = started.elapsed().as_secs_f64();
     section.done();
 
@@ -91,7 +91,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         let text = format!("commentofabench{number}x");
         forge.comment(&client, number * 31 % options.issues + 1, &text)?;
         let posted = Instant::now();
-        until(LOOK_EVERY, || Ok(count(&client, &format!("type:issue {text}"))? == 1))?;
+        until(POLL_INTERVAL, || Ok(count(&client, &format!("type:issue {text}"))? == 1))?;
         comments.push(posted.elapsed());
     }
     rows.push(("from the webhook of a comment until it is found", Distribution::of(&comments)));

@@ -18,7 +18,7 @@ const GROUPS: [(&str, &[(&str, &str)]); 5] = [
     ("/apis/networking.k8s.io/v1", &[("NetworkPolicy", "networkpolicies")]),
     ("/apis/policy/v1", &[("PodDisruptionBudget", "poddisruptionbudgets")]),
 ];
-const PATIENCE: Duration = Duration::from_secs(10);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// URL of a fake Kubernetes with one object. It runs until this program ends.
 pub(super) struct Installed(String);
@@ -44,7 +44,7 @@ impl Installed {
 }
 
 fn answer(mut stream: TcpStream, kind: &str, object: &Value) -> Result<()> {
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(WAIT_TIMEOUT))?;
     let mut lines = BufReader::new(&stream).lines();
     let request = lines.next().transpose()?.unwrap_or_default();
     // Reads the rest of the head, because closing a connection with unread data resets it.
