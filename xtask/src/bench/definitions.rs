@@ -207,7 +207,7 @@ fn plain(name: &str) -> &str {
 
 fn table(languages: &BTreeMap<String, Compared>) -> String {
     let mut text = String::from(
-        "| language | definitions of ctags | found | missing most |\n|---|--:|--:|---|\n",
+        "| language | definitions of ctags | found | most often missed |\n|---|--:|--:|---|\n",
     );
     for (language, compared) in languages {
         let missing: u64 = compared.missing.values().sum();
