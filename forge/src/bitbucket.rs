@@ -1,4 +1,4 @@
-//! Bitbucket Cloud.
+//! Client for the REST API of Bitbucket Cloud.
 
 use aeterna_access::token::Secret;
 use async_trait::async_trait;

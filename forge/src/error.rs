@@ -1,4 +1,4 @@
-//! Errors of requests to a forge.
+//! Errors of requests to a forge, classified by what the caller can do about them.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Gitea and Forgejo.
+//! Client for the REST API of Gitea and Forgejo.
 
 use std::collections::{BTreeSet, HashMap};
 

@@ -1,4 +1,4 @@
-//! GitHub, in the cloud and as GitHub Enterprise Server.
+//! Client for the REST API of github.com and GitHub Enterprise Server.
 
 use std::collections::HashSet;
 use std::sync::OnceLock;
@@ -319,7 +319,7 @@ mod tests {
                 ("/api/v3/orgs/octo-org/repos?after=Q%3D", 200, concat!("[", repository!(), "]")),
                 ("/api/v3/repositories/1296269", 200, repository!()),
             ],
-            // The link's host is not that of the forge.
+            // The link points to another host, which the client must not contact.
             &[(
                 FIRST,
                 r#"link: <https://other.example/organizations/9/repos?after=Q%3D>; rel="next""#,

@@ -1,4 +1,4 @@
-//! GitLab.
+//! Client for GitLab's REST API.
 
 use std::collections::BTreeSet;
 
@@ -177,7 +177,7 @@ impl Forge for Gitlab {
             let last = after.unwrap_or("0");
             let keyset = [("pagination", "keyset"), ("id_after", last)];
             let found = self.projects(&["projects"], &keyset, None).await?;
-            // Without this list, the server is probably not GitLab.
+            // A server without this endpoint is probably not GitLab.
             let found = found.ok_or_else(|| self.http.no_owner("projects"))?.entries;
             let next = found.last().map(|last| last.id.to_string());
             return Ok(Page { repositories: listed(found), next });

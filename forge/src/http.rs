@@ -51,7 +51,6 @@ pub struct Login {
     pub password: Secret,
 }
 
-/// Options for the connection to a forge.
 #[derive(Clone, Debug, Default)]
 pub struct ClientOptions {
     pub login: Option<Login>,
@@ -315,7 +314,6 @@ impl Http {
         url.to_string()
     }
 
-    /// Returns the error for an owner that does not exist.
     pub(crate) fn no_owner(&self, owner: &str) -> ForgeError {
         let has_login = self.access.login.is_some();
         ForgeError::NotFound { url: format!("{}: {owner}", self.base), has_login }
@@ -405,7 +403,7 @@ fn pause(status: StatusCode, headers: &HeaderMap, message: &str) -> Option<Durat
     is_limit.then(|| requested().unwrap_or(PAUSE).clamp(Duration::from_secs(1), LONGEST_PAUSE))
 }
 
-/// Converts an error of a request that got no response.
+/// Converts the error of a request that got no response.
 fn failure(url: &str, error: &reqwest::Error) -> ForgeError {
     let causes =
         std::iter::successors(Some(error as &(dyn std::error::Error + 'static)), |error| {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedRepository {
-    /// Id, which does not change when the repository is renamed or transferred.
+    /// The forge's id, which stays the same when the repository is renamed or transferred.
     pub id: String,
     /// `owner/name`; on GitLab, the owner can be a nested group.
     pub name: String,

@@ -9,9 +9,9 @@ use tokio::net::TcpListener;
 
 use super::{Address, ClientOptions, Forge, Kind, Login, ResponseCache, open};
 
-/// Path with query, status and body of each response.
+/// Canned responses: request path with query, status and body.
 type Responses = &'static [(&'static str, u16, &'static str)];
-/// Path with query, and a header of the response.
+/// Canned response headers, by request path with query.
 type Headers = &'static [(&'static str, &'static str)];
 
 /// The fake forge. It stops with the test's runtime.
@@ -76,12 +76,10 @@ impl FakeForge {
         server
     }
 
-    /// Creates a client with a token.
     pub(crate) fn client(&self, kind: Kind, owner: &str) -> Box<dyn Forge> {
         self.client_with(kind, owner, None)
     }
 
-    /// Creates a client with a token and a cache.
     pub(crate) fn client_with(
         &self,
         kind: Kind,
@@ -97,7 +95,6 @@ impl FakeForge {
     }
 }
 
-/// Returns a token with a user name.
 pub(crate) fn login(user: &str) -> Login {
     Login { user: user.to_owned(), password: Secret::new("t0ken") }
 }

@@ -72,7 +72,6 @@ pub trait Tickets: Send + Sync {
         key: u64,
     ) -> Result<Option<Ticket>, ForgeError>;
 
-    /// Returns the comments on an issue or pull request.
     async fn comments(
         &self,
         repository: &ListedRepository,

@@ -10,11 +10,11 @@ use tracing::Span;
 
 use crate::ManagerError;
 
-/// Runs `work` on a new thread and waits for it. A panic becomes an error: repositories are hostile
-/// input, and one of them must not stop the others.
+/// Runs `work` on a new thread and waits for it. A panic becomes an error, because one malformed repository must not
+/// stop work on the others.
 ///
-/// A runtime with a single thread, such as the simulation's, runs `work` itself, so that results do
-/// not depend on the timing of threads.
+/// On a single-threaded runtime, such as the simulation's, `work` runs inline, so that results do not depend on thread
+/// timing.
 pub(crate) async fn run<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> Result<T, ManagerError> + Send + 'static,

@@ -106,7 +106,7 @@ impl ClusterShards {
 }
 
 impl ManagerConfig {
-    /// Places everything in the folder `data`, with SQLite as the catalog.
+    /// Returns a configuration that keeps all files in the folder `data` and uses SQLite as the catalog.
     pub fn new(data: impl Into<PathBuf>) -> Self {
         let data = data.into();
         Self {
@@ -233,10 +233,10 @@ impl std::fmt::Debug for DatabaseUrl {
 
 #[derive(Clone, Debug)]
 pub struct GitConfig {
-    /// Whether plain paths and `file://` may be added. Users who may add them can read every
-    /// repository that this process can read.
+    /// Whether plain paths and `file://` URLs may be added. This lets users read every repository that this process can
+    /// read.
     pub allow_local_paths: bool,
-    /// Whether `http://` may be added. It neither encrypts nor authenticates.
+    /// Whether `http://` URLs, which are neither encrypted nor authenticated, may be added.
     pub allow_http: bool,
     pub allow_loopback_http: bool,
     pub ssh_program: PathBuf,

@@ -1,3 +1,4 @@
+//! Measures the used and free space of a file system.
 
 use std::io;
 use std::path::Path;

@@ -44,8 +44,7 @@ impl Progress {
     }
 }
 
-/// Whether symbols or last changes of a repository are searchable. They follow in the background
-/// after the text.
+/// Whether a repository's symbols or last changes are searchable. Both are indexed in the background, after the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Readiness {

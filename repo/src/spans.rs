@@ -6,8 +6,7 @@ use opentelemetry::trace::{Status, TraceContextExt};
 use tracing::Span;
 use tracing_opentelemetry::OpenTelemetrySpanExt;
 
-/// Sets the span's name in its trace, and its field `trace_id`, which log lines then show. Without
-/// tracing the field stays empty.
+/// Sets the span's name in the trace, and its `trace_id` field for log lines. The field stays empty if tracing is off.
 pub(crate) fn begin_trace(span: Span, name: &'static str) -> Span {
     let context = span.context();
     let traced = context.span();

@@ -165,8 +165,8 @@ fn ends_error(action: &'static str, error: sqlx::Error) -> CatalogError {
 }
 
 impl Catalog {
-    /// Appends events to the chains of their tenants, all or none. Returns their records by tenant,
-    /// in the order of the events. If this fails, the audited actions must not go on.
+    /// Appends events to the chains of their tenants, atomically. Returns the records, grouped by tenant and in the
+    /// order of the events. If this fails, the caller must not perform the audited actions.
     pub async fn append_audit(
         &self,
         events: &[AuditEvent],

@@ -45,7 +45,7 @@ pub struct Connection {
     pub attempts: u32,
     pub last_error: Option<String>,
     pub last_error_code: Option<String>,
-    /// Milliseconds for which the forge's list of readers stays valid.
+    /// Validity period of the forge's list of readers, in milliseconds.
     pub readers_last: Option<i64>,
     /// Whether `readers_last` has passed. Nobody finds the private repositories until the forge
     /// lists their readers again.

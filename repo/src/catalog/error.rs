@@ -1,3 +1,4 @@
+//! Catalog errors, their stable codes, and which of them are transient.
 
 use aeterna_access::audit::BrokenChain;
 use time::OffsetDateTime;

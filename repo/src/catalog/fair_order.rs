@@ -46,8 +46,7 @@ impl FairOrder {
         self.alternate(by_host, |source| source.tenant)
     }
 
-    /// Takes one job of each key in turn, beginning with the key whose last job started longest
-    /// ago.
+    /// Interleaves the jobs by key, round robin, starting with the least recently served key.
     fn alternate(
         &self,
         jobs: Vec<(JobSource, Job)>,

@@ -65,7 +65,7 @@ pub struct QuietRepository {
 
 type JobRow = (Uuid, String, i64, i64, Option<i64>);
 
-/// A planned job. Its tenant and URL are hashed as the row is read, since there may be thousands.
+/// A planned job. Its tenant and URL are hashed while the row is read, to save memory with thousands of jobs.
 struct PlannedRow(JobSource, JobRow);
 
 impl<'r, R: Row> FromRow<'r, R> for PlannedRow

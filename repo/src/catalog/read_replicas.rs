@@ -65,7 +65,7 @@ impl Backoff {
         self.is_over_if(|_| false)
     }
 
-    /// Returns whether the pause is over, or the server has answered since it began.
+    /// Returns whether the backoff has expired, or the server has answered since the backoff began.
     fn is_over_if(&self, has_answered_since: impl FnOnce(Instant) -> bool) -> bool {
         let began = *self.0.lock();
         began.is_none_or(|began| began.elapsed() >= BACKOFF || has_answered_since(began))
@@ -73,8 +73,8 @@ impl Backoff {
 }
 
 impl ReadReplicas {
-    /// Prepares the replicas at `addresses`, with at most `most` connections to each. They need not
-    /// be running.
+    /// Creates pools for the replicas at `addresses`, with at most `most` connections each. The replicas need not be
+    /// running yet.
     pub(super) async fn new(
         database: &Connections,
         addresses: &[DatabaseUrl],

@@ -54,7 +54,7 @@ impl ReaderSets {
     }
 }
 
-/// Adds names to the set of a key, as several connections may report the same repository.
+/// Merges `names` into the set for a key, because several connections may report the same repository.
 fn add<K: std::hash::Hash + Eq>(
     all: &mut HashMap<K, Arc<HashSet<String>>>,
     key: K,
@@ -97,7 +97,7 @@ impl Catalog {
         .fetch_one(pool)
         .await);
         let (connections, version_sum, outdated, restrictions) = row.map_err(failed())?;
-        // Issues change the version, too.
+        // `version_sum` can be positive without restrictions, because indexed issues also increment it.
         if connections == 0 && version_sum == 0 && restrictions == 0 {
             return Ok(None);
         }
@@ -179,7 +179,7 @@ impl Catalog {
                     let Some(identity) = places.of_host.get(&without_port(&place)) else {
                         continue;
                     };
-                    // Another forge on the host may have a public repository with this name.
+                    // Skip public repositories: another forge on the same host may have one with this name.
                     let public = match &mut public {
                         Some(public) => public,
                         None => public.insert(self.public_repositories().await?),

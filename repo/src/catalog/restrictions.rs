@@ -114,7 +114,7 @@ macro_rules! restrict {
 }
 pub(super) use restrict;
 
-/// Checks whether a connection's lists of readers are outdated. `$1` is the current time.
+/// Expands to the SQL condition that a connection's lists of readers are outdated. `$1` is the current time.
 macro_rules! is_outdated {
     () => {
         "(o.readers_last IS NOT NULL AND o.created_at < $1 - o.readers_last \
@@ -142,7 +142,7 @@ impl Restrictions {
         })
     }
 
-    /// Whether the repository at a URL is unrestricted, or restricted by this connection's forge.
+    /// Whether the repository at a URL is unrestricted, or restricted by the forge of connection `by`.
     pub fn is_decided_by(&self, by: &Connection, url: &str) -> bool {
         let mark = place(url).and_then(|place| Some((self.places.get(&place)?, place)));
         mark.is_none_or(|(mark, place)| mark.is_of(&forge_at(&by.url), &place))

@@ -51,7 +51,7 @@ impl Catalog {
         )
         .fetch_optional(pool)
         .await);
-        // The other server may have stopped in between; the next attempt then succeeds.
+        // The holder may have released the lease between the two statements; the next attempt then succeeds.
         let nobody = SoleServer { server: Uuid::nil(), start: Uuid::nil(), ..new.clone() };
         Ok(Some(other.map_err(failed())?.unwrap_or(nobody)))
     }

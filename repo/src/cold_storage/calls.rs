@@ -42,7 +42,7 @@ impl std::fmt::Debug for Multipart {
 #[derive(Debug)]
 pub(crate) struct Calls {
     pub(crate) store: Arc<dyn ObjectStore>,
-    /// The same store, if it can continue interrupted uploads.
+    /// The store's multipart interface, if the store can resume interrupted uploads.
     multipart: Option<Multipart>,
     pub(super) folder: Option<PathBuf>,
     pub(super) shown: String,
@@ -287,14 +287,14 @@ impl Calls {
                 Ok(true)
             }
             Err(Fault::Exists) => Ok(false),
-            // For a new object, only the bucket can be missing.
+            // "Not found" on a create means that the bucket is missing.
             Err(Fault::Missing) => Err(no_bucket()),
             Err(other) => Err(unexpected_answer(ColdAction::Write, key, &other)),
         }
     }
 
-    /// Lists the objects below a folder whose keys come after `after`, sorted by key. The keys do
-    /// not contain the prefix.
+    /// Lists the objects below a folder whose keys come after `after`, sorted by key. The keys are relative to the
+    /// configured prefix of cold storage.
     pub(crate) async fn list(
         &self,
         folder: &str,

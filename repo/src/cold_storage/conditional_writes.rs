@@ -39,7 +39,7 @@ impl Calls {
         if let Some(folder) = self.folder.clone() {
             return blocking(move || check_links(&folder)).await;
         }
-        // An existing claim is written again with the same bytes, which changes nothing.
+        // If a claim exists, probe with it: rewriting it with the same bytes is harmless.
         if let Some(claim) = self.read(CLAIM, MAX_BYTES).await? {
             return self.write_twice(CLAIM, claim).await;
         }
@@ -51,7 +51,7 @@ impl Calls {
         outcome
     }
 
-    /// Writes an object twice. The second write must fail, or the first if the object exists.
+    /// Writes an object up to twice with the create-only condition, and fails unless the store rejects a write.
     async fn write_twice(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
         for _ in 0..2 {
             match self.put_new(key, &bytes).await {
@@ -79,7 +79,7 @@ impl Calls {
     }
 }
 
-/// Checks support for hard links. The local store uses them to create files, as they fail if a name exists.
+/// Checks support for hard links. The local store creates files by linking, because a link fails if its name exists.
 fn check_links(folder: &Path) -> Result<(), ColdError> {
     let file = folder.join(layout::probe(Uuid::new_v4()));
     let link = file.with_extension("link");

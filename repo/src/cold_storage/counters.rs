@@ -38,7 +38,7 @@ impl ColdAction {
         }
     }
 
-    /// Returns the action as error messages name it.
+    /// Returns the verb for this action in error messages.
     pub fn verb(self) -> &'static str {
         match self {
             Self::Read => "reading",

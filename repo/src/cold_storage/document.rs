@@ -18,7 +18,7 @@ struct Versioned<T> {
 }
 
 impl ColdStorage {
-    /// Writes a document unless it exists. Returns the stored one.
+    /// Writes a document unless it exists. Returns the document that is stored afterwards.
     pub(crate) async fn write_once<T: Serialize + DeserializeOwned>(
         &self,
         key: &str,

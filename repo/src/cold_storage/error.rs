@@ -11,7 +11,7 @@ use super::{ManifestScope, Position};
 pub enum ColdError {
     #[error("cold storage cannot be opened: {reason}")]
     Config {
-        /// Problem and remedy.
+        /// Describes the problem and how to fix it.
         reason: String,
     },
     /// The store did not answer in time, or with an error that may be temporary.

@@ -36,7 +36,7 @@ impl ColdStorage {
         for _ in 0..MAX_ATTEMPTS {
             let top = self.positions(place, None).await?.pop();
             let at = match top.filter(|top| top.epoch >= epoch) {
-                // A position under this epoch is below all positions of a later owner.
+                // Safe without a fence: positions under this epoch sort below those of any later owner.
                 Some(top) if top.epoch == epoch => top.next(),
                 Some(by) => return Err(ColdError::Outdated { place, epoch, by }),
                 None => Position { epoch, sequence: 0 },

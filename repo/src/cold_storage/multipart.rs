@@ -167,7 +167,7 @@ impl Calls {
         let _ = tokio::time::timeout(self.limits.call_timeout, abort).await;
     }
 
-    /// Uploads an object to a store that cannot continue interrupted uploads.
+    /// Uploads an object to a store that cannot resume interrupted uploads.
     async fn send_at_once<F>(
         &self,
         ObjectUpload { key, bytes: size, .. }: ObjectUpload<'_>,

@@ -126,7 +126,7 @@ impl ColdStorage {
 }
 
 impl ColdStorage {
-    /// Determines why a part could not be read: the object may be too short.
+    /// Refines the error of a failed read by checking whether the object is truncated.
     async fn cause(&self, file: &ColdFile, error: ColdError) -> ColdError {
         let ColdError::Unavailable { .. } = error else { return error };
         match self.calls.size(&file.key).await {

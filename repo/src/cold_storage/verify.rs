@@ -95,7 +95,7 @@ impl ColdStorage {
         let Some(newest) = newest else { return Ok(verified) };
         verified.garbage.manifests = positions.iter().filter(|at| **at < newest).count() as u64;
         for (key, bytes) in stored.into_iter().filter(|(key, _)| !named.contains_key(*key)) {
-            // A later owner may not have written its manifest yet.
+            // Files of a later epoch are not garbage: their owner may not have written its manifest yet.
             if layout::epoch_of_file(place, key).is_some_and(|epoch| epoch <= newest.epoch) {
                 verified.garbage.files += 1;
                 verified.garbage.bytes += bytes;

@@ -28,7 +28,7 @@ pub struct Blame {
     pub lines: Vec<(Range<u32>, Option<usize>)>,
 }
 
-/// A [`Blame`] that also tells where the lines were before their last change.
+/// A [`Blame`] that also has the location of each line before its last change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LineOrigins {
@@ -107,7 +107,7 @@ pub(crate) fn line_origins(
         && Instant::now() < until
         && let Some(version) = queue.pop()
     {
-        // The version was already compared after another commit led to it.
+        // Skip a version that was queued twice and has already been compared.
         let Some(mut lines) = open.remove(&version.position()) else { continue };
         let (parents, are_all_there) = versions.parents(&version)?;
         let same = parents.iter().position(|parent| parent.object == version.object);

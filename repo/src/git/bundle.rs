@@ -72,9 +72,8 @@ impl Git<'_> {
         made.map(|()| true)
     }
 
-    /// Writes the header directly and lets the program append the pack. `git bundle create` reads
-    /// refs from standard input only since 2.31, and many refs exceed the limit for arguments.
-    /// `gitformat-bundle` describes the format.
+    /// Writes the header directly and lets `git` append the pack. `git bundle create` reads refs from standard input
+    /// only since 2.31, and many refs exceed the limit for arguments. `gitformat-bundle` describes the format.
     fn write_bundle(
         &self,
         mirror: &Mirror,
@@ -402,7 +401,7 @@ mod tests {
         ObjectId::from_hex(git(folder, &["rev-parse", "HEAD"]).as_bytes()).unwrap()
     }
 
-    /// Returns a program that refuses options added after git 2.30, the oldest supported version.
+    /// Returns a `git` wrapper that rejects options added after 2.30, the oldest supported version.
     fn old_git(folder: &Path) -> PathBuf {
         let path = folder.join("old-git");
         let script = "#!/bin/sh\ncase \"$*\" in *'bundle create'*--stdin*) exit 129 ;; esac\nexec git \"$@\"\n";

@@ -25,14 +25,14 @@ pub struct CommitDetails {
     pub about: CommitSummary,
     /// Author time, in seconds since 1970.
     pub authored: i64,
-    /// Name and address, like the author.
+    /// Name and address, formatted like `author`.
     pub committer: String,
     /// The first mebibyte of the message.
     pub message: String,
     pub parents: Vec<String>,
 }
 
-/// A commit's position in the history.
+/// A commit's time and parents, for walks of the history.
 pub(crate) struct Node {
     pub(crate) seconds: i64,
     pub(crate) parents: Vec<ObjectId>,

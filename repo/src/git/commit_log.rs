@@ -36,7 +36,7 @@ pub struct CommitLog {
     pub divergence: Option<Divergence>,
 }
 
-/// The relation of a revision to a base.
+/// How far a revision is ahead of and behind a base.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Divergence {

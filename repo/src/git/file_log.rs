@@ -94,8 +94,7 @@ impl Eq for Version {}
 pub(super) struct Versions<'t, 'r, 'a> {
     pub(super) trees: &'t mut Trees<'r, 'a>,
     follows_renames: bool,
-    /// Caches the object at a path by the id of the path's first folder, which most commits do not
-    /// change.
+    /// Caches the object at a path, keyed by the tree id of the path's top folder, which most commits leave unchanged.
     below: HashMap<Position, Option<ObjectId>>,
 }
 
@@ -124,7 +123,7 @@ impl<'t, 'r, 'a> Versions<'t, 'r, 'a> {
         if let Some(known) = self.below.get(&key) {
             return Ok(*known);
         }
-        // The first part of the path may have been a file in this commit.
+        // The first segment of the path may have been a file in this commit.
         let is_folder = matches!(self.trees.object(&id)?, Some((Kind::Tree, _)));
         let found = if is_folder { self.trees.lookup(&id, rest)? } else { None };
         let found = found.map(|(_, id)| id);

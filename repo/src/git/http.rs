@@ -49,7 +49,7 @@ pub(super) fn options(
         _ if is_loopback => (Vec::new(), Some(Vec::new())),
         Some("") => (Vec::new(), Some(Vec::new())),
         Some(proxy) => (vec![proxy.to_owned()], Some(vec![parse_proxy(proxy).map_err(failed)?])),
-        // With a guard, the client does not read the proxies of the environment itself.
+        // With an address guard, the client ignores the environment's proxies, so they are passed explicitly.
         None if public_only => {
             let (urls, proxies) = proxies::of_environment(&variables);
             (urls, Some(proxies))

@@ -64,7 +64,7 @@ impl Git<'_> {
         let mut command = self.command(mirror);
         // Git would unpack small imports into one file per object.
         command.args(["-c", "fastimport.unpackLimit=1"]);
-        // The paths of documents are never used for files on disk.
+        // These path checks are unnecessary, because documents are never checked out.
         command.args(["-c", "core.protectNTFS=false", "-c", "core.protectHFS=false"]);
         command.args(["fast-import", "--quiet", "--date-format=raw"]);
         self.run(command, stream.as_bytes(), mirror.path())?;

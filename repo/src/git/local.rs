@@ -55,7 +55,7 @@ impl SourceFiles {
     }
 }
 
-/// Files of a source by their path relative to the objects folder, each with its full path and size.
+/// Maps each source file's path relative to the `objects` folder to its full path and size.
 type Files = BTreeMap<PathBuf, (PathBuf, u64)>;
 
 impl LocalSource {

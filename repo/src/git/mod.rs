@@ -1,4 +1,4 @@
-//! Fetches remotes into bare mirrors, and reads from those.
+//! Fetches remotes into bare mirrors, and reads from the mirrors.
 //!
 //! No hook, filter or configured command of a repository is ever run. The only programs that are
 //! started are `ssh` with its agent, and `git` for bundles and documents.

@@ -104,7 +104,7 @@ impl Mirror {
             }
         }
         sync_folder(&folder)?;
-        // A pack with the same objects has the same name.
+        // A join that adds no objects reproduces the name of an old pack, which must then be kept.
         for old in names.filter(|old| exists && *old != new) {
             for end in ["idx", "pack"] {
                 let path = folder.join(format!("{old}.{end}"));

@@ -28,8 +28,8 @@ use super::ssh_url::SshUrl;
 use super::url::RemoteUrl;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// Makes the remote list its tags, as the part before the star is sent as a prefix. No real tag
-/// matches, so none is fetched.
+/// Refspec that makes the remote list its tags without sending any: the part before `*` is sent as a ref prefix, and no
+/// real tag matches the rest.
 const LIST_TAGS: &str = "+refs/tags/*.aeterna-list-only:refs/tags/*.aeterna-list-only";
 /// Maximum number of tags that a mirror records beside the fetched ones.
 const MAX_LISTED_TAGS: usize = 10_000;
@@ -340,7 +340,7 @@ impl Failure {
         let chain: Vec<String> = self.error.iter_errors().map(ToString::to_string).collect();
         let detail =
             if stderr_text.is_empty() { describe(&self.error) } else { stderr_text.to_owned() };
-        // More text is appended below.
+        // Drop the final full stop, because the message continues after `detail`.
         let detail = detail.trim_end_matches('.').to_owned();
         let stderr_has = |words: &[&str]| {
             let stderr_text = stderr_text.to_ascii_lowercase();

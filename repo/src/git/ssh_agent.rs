@@ -1,5 +1,5 @@
-//! Provides a key to one `ssh` process through a separate `ssh-agent`, which receives it through a
-//! pipe. The key is never on disk, in an argument or in the environment.
+//! Provides a key to one `ssh` process through a dedicated `ssh-agent`. The key is passed through a pipe, and is never
+//! on disk, in an argument or in the environment.
 
 use std::fs::OpenOptions;
 use std::io::{self, BufRead, BufReader, Write};
@@ -88,7 +88,7 @@ impl Agent {
         let listed = command().arg("-L").stdin(Stdio::null()).output()?;
         for output in [&added, &listed] {
             if !output.status.success() {
-                // The message does not quote the key.
+                // The error output is safe to show, because it does not contain the key.
                 let stderr = String::from_utf8_lossy(&output.stderr);
                 let reason = format!("the key of the credential cannot be used: {}", stderr.trim());
                 return Err(io::Error::other(reason));

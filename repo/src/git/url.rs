@@ -147,7 +147,7 @@ impl RemoteUrl {
     pub fn default_name(&self) -> String {
         let (path, all) = match self {
             Self::Http(url) => (url.path().to_owned(), true),
-            // Some hosts also expect encoded paths in `host:path`.
+            // Decode ssh paths too, because some hosts expect percent-encoding in `host:path`.
             Self::Ssh(ssh) => (ssh.path.trim_start_matches('~').to_owned(), true),
             Self::Local(path) => (work_folder(path).display().to_string(), false),
         };

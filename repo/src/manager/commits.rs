@@ -1,4 +1,4 @@
-//! Reads commits, lists of them, and the differences between two.
+//! Reads single commits, commit logs and diffs.
 
 use std::time::{Duration, Instant};
 
@@ -40,7 +40,7 @@ pub struct Diff {
     pub files: Vec<ChangedFile>,
     /// Number of files on all pages.
     pub file_count: usize,
-    /// Whether files are missing, because they are too many or a folder is damaged.
+    /// Whether the list is incomplete, because there are too many files or a folder is damaged.
     pub lacks_files: bool,
     /// Whether renamed files may be listed as deleted and added, because of a limit.
     pub lacks_renames: bool,

@@ -22,8 +22,8 @@ use crate::repository::EventKind;
 /// A concurrent fetch may move an object to another file, so a missing one is looked up again.
 const LOOKUP_ATTEMPTS: usize = 2;
 
-/// Checks the repositories of shards before these are searched. Failures, and repositories without
-/// a mirror, are left to [`complete`].
+/// Checks the repositories of shards before the shards are searched. Failed checks, and repositories without a mirror,
+/// are left to [`complete`].
 pub(crate) async fn check_before_serving(
     inner: &Inner,
     shards: Vec<Arc<Shard>>,

@@ -1,5 +1,5 @@
-//! Compares copies of shards with the catalog, to determine which of their repositories searches
-//! see and which are outdated.
+//! Compares copies of shards with the catalog, to determine which of their repositories are visible and which are
+//! outdated.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -117,8 +117,8 @@ async fn compare_shard(
     Ok(())
 }
 
-/// Compares the catalog's entries of a shard. Returns the repositories that were not removed, each
-/// with its tenant.
+/// Passes a shard's catalog entries to `compare`, page by page. Returns the tenant and id of each repository that was
+/// not removed.
 async fn present(
     inner: &Inner,
     shard: u32,

@@ -134,8 +134,8 @@ async fn index(
     Ok(())
 }
 
-/// Indexes the existing mirror if the index has nothing of the repository. Old contents are better
-/// than none while the remote cannot be fetched.
+/// Indexes the existing mirror if the repository is missing from the index, so that old contents are searchable while
+/// the remote cannot be fetched.
 async fn index_mirror(
     inner: &Arc<Inner>,
     (id, wanted): (RepositoryId, &IndexTarget),
@@ -321,8 +321,8 @@ async fn record_failure(
     let low_space = inner.running.is_cancelled_for_space(id);
     let low_space = inner.pauses.low_space().filter(|_| low_space && !inner.stopping());
     if low_space.is_none() && cancel.load(Ordering::Acquire) || !inner.owns_repository(id) {
-        // The job was cancelled on purpose. It stays due for the next start, for the shard's next
-        // owner, or as a removal.
+        // The job was cancelled on purpose and stays in the catalog. It runs after a restart, moves to the shard's next
+        // owner, or has become a removal.
         return Ok(());
     }
     let archive = inner.catalog.archive(id).await?.map(|archive| archive.phase);

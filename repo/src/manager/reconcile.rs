@@ -22,7 +22,7 @@ pub(crate) async fn reconcile(inner: &Inner) -> Result<(), ManagerError> {
         check_catalog(inner).await?;
     }
     clean_disk(inner).await?;
-    // In a cluster, this happens when a shard is taken over, as other nodes own most repositories.
+    // In a cluster, each shard is reconciled at its takeover instead.
     if inner.cluster.is_none() {
         for shard in inner.index.shards() {
             clean_index(shard, &inner.catalog).await?;

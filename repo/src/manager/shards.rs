@@ -72,7 +72,7 @@ impl RepoManager {
         self.inner.cluster.as_ref()?.searched_copy(shard)
     }
 
-    /// Compares copies with the catalog now, so that [`Self::outdated`] is complete.
+    /// Compares copies with the catalog immediately, so that [`Self::outdated`] is up to date.
     pub async fn compare_copies(&self) -> Result<(), ManagerError> {
         copies::compare_with_catalog(&self.inner, &*self.cluster()?).await
     }

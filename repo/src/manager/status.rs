@@ -1,5 +1,5 @@
-//! What users see of a repository beyond its catalog entry: progress, queue position, the state of
-//! its parts, events, and updates to watchers.
+//! Runtime status of a repository, beyond its catalog entry: progress, queue position, the state of its parts, events,
+//! and updates to watchers.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 

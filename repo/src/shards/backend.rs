@@ -19,7 +19,7 @@ pub enum ShardEvent<'a> {
     },
     FencedOff,
     Uploaded(&'a ColdManifest),
-    /// The copy has everything that the last request to cold storage returned.
+    /// The copy matches the result of the last query to cold storage.
     IsCurrent,
 }
 

@@ -45,7 +45,7 @@ pub struct CopyStatus {
 #[derive(Clone, Debug)]
 pub(crate) struct CopyState {
     content: Option<ColdManifest>,
-    /// The last manifest that was found, with or without files.
+    /// Position of the last manifest seen, which may be a fence.
     seen: Option<Position>,
     /// Time at which the copy was last known to be up to date.
     current_at: Instant,
@@ -177,7 +177,7 @@ pub(crate) async fn copy(
     Ok(bytes)
 }
 
-/// Returns whether a shard's folder holds what cold storage has, possibly with later changes.
+/// Returns whether a shard's folder holds the content in cold storage, possibly with later changes.
 async fn is_folder_current(
     backend: &impl ShardBackend,
     shards: &Shards,
@@ -270,7 +270,7 @@ async fn fetch_newer(
         let (content, may_be_ahead) = (before.content.clone(), before.may_be_ahead);
         return Ok(CopyState { content, may_be_ahead, ..now });
     };
-    // The same content under another epoch is not newer.
+    // A takeover re-uploads the same content under a new epoch, which needs no update.
     if before.content.as_ref().is_some_and(|known| known.origin == content.origin) {
         backend.notice(held, ShardEvent::IsCurrent);
         return Ok(CopyState { content: Some(content), may_be_ahead: before.may_be_ahead, ..now });

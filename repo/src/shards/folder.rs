@@ -22,8 +22,8 @@ use crate::git::write_durably;
 /// Limit of uploads that are tried, newest first, before a shard starts empty.
 const MAX_RESTORE_ATTEMPTS: usize = 5;
 
-/// The origin of a shard's folder. It is stored in a file beside the folder, as the index removes
-/// unknown files inside.
+/// Records which cluster and upload a shard's folder comes from. Stored in a file beside the folder, because the index
+/// removes unknown files inside it.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Origin {
     cluster: Uuid,
@@ -76,7 +76,6 @@ impl ShardPaths {
         }
     }
 
-    /// Records that the folder is based on an upload.
     pub(crate) fn write_origin(
         &self,
         cluster: Uuid,

@@ -125,7 +125,7 @@ async fn take_over(
     };
     crate::failpoint!("shard-restored");
     backend.open(shard).await?;
-    // The local index may have changed since it was uploaded.
+    // Take the generation from the upload, because the local index may have later commits.
     let uploaded = prepared.content.as_ref().map(|content| content.generation);
     held.set_uploaded(uploaded.filter(|_| prepared.lost.is_empty()));
     cold_fence.content = prepared.content.clone();

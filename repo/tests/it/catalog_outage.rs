@@ -109,8 +109,7 @@ async fn local_commits_are_kept_during_a_catalog_outage() {
     let all = activate(&a, 2).await;
     assert!(all.iter().all(|activated| activated.awaits_catalog && activated.bytes == 0));
     assert_eq!(search(&a, "needle count:all"), after);
-    // Fencing writes the last upload again under the new epoch. That is older than the content of
-    // this disk.
+    // Fencing copies the last upload to the new epoch. That upload is older than the content of this disk.
     let shard = number_of(a.index(), *id);
     let fence = shared.cold.fence(shard, 2).await.unwrap();
     let same = fence.content.unwrap().position;

@@ -347,7 +347,7 @@ async fn a_copy_finds_a_new_owners_uploads_without_a_new_shard_map() {
     replicate_all(&b, 1).await;
     a.shutdown().await;
     drop(a);
-    // The copy does not get the new shard map.
+    // Another node takes over, and the node with the copy is not told the new epoch.
     let c = shared.open("c").await;
     activate_all(&c, 5).await;
     let (origin, id) = &repositories[0];

@@ -101,7 +101,7 @@ async fn forge_descriptions_apply_to_repositories_and_their_parts() {
         let request = catalog.jobs().await.unwrap()[0].request;
         assert!(catalog.set_indexed(id, &facts, Some(&parts), request).await.unwrap());
 
-        // A node of an earlier version considers the repository updated.
+        // Simulates a node of an earlier version, which records the new description without marking it as pending.
         let now = connected(&["api"]);
         catalog.record_connected(forge, std::slice::from_ref(&now), false).await.unwrap();
         assert!(!is_described().await);

@@ -1,4 +1,4 @@
-//! Tests of fetching local repositories of every kind, once and again.
+//! Tests of first and repeated fetches from every kind of local repository.
 
 use std::fs;
 use std::os::unix::ffi::OsStrExt;

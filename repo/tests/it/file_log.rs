@@ -12,7 +12,6 @@ use crate::support::{MirrorFolder, Origin};
 
 const TEXT: &str = "dir/text";
 
-/// Reads the trees of a fetched repository.
 fn with_trees<T>(origin: &Origin, read: impl FnOnce(&mut Trees<'_, '_>, ObjectId) -> T) -> T {
     let place = MirrorFolder::new();
     let fetched = place.fetch(&origin.url(), &["*"]).unwrap();

@@ -385,7 +385,7 @@ async fn hundreds_of_repositories_get_queue_positions() {
         assert!(place >= 500.min(number), "{place} of {number}");
         ids.push(added.id);
     }
-    // They are counted soon after.
+    // The queue positions become exact soon afterwards.
     let place = async |id| manager.get(DEFAULT_TENANT, id).await.unwrap().queue_position;
     let all_counted = async {
         while place(ids[599]).await != Some(599) {

@@ -55,7 +55,7 @@ async fn tables_whose_migrations_are_recorded_elsewhere_are_taken_as_they_are() 
              WHERE version <= 20261218000002 RETURNING version",
         )
         .await;
-        // Later migrations may add columns, which cannot be repeated, so their records stay.
+        // Keep the records of later migrations, because migrations that add columns cannot run twice.
         let elsewhere =
             "DELETE FROM codesearch_migrations WHERE version <= 20261218000002 RETURNING version";
         assert_eq!(run(url, elsewhere).await.len(), 2);

@@ -116,7 +116,7 @@ async fn a_restriction_applies_to_every_url_and_connection_until_the_forge_ends_
     }
 }
 
-/// Compares what each forge reports about a repository at `git.example` with who finds it.
+/// Several forges report the same repository at `git.example`. Each case checks which report controls access.
 #[tokio::test]
 async fn a_forge_decides_only_about_its_own_repositories() {
     let databases = Databases::new().await;

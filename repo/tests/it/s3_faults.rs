@@ -50,7 +50,7 @@ fn files() -> TempDir {
     folder
 }
 
-/// Returns a folder that differs only in the manifest.
+/// Returns a folder that contains only a changed manifest.
 fn changed() -> TempDir {
     let folder = TempDir::new().unwrap();
     std::fs::write(folder.path().join("manifest"), "changed").unwrap();

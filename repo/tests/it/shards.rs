@@ -169,8 +169,7 @@ async fn commits_that_were_not_uploaded_are_indexed_again() {
         ready(&b, *id).await;
     }
     let (mut after, mut before) = (search(&b, "needle count:all"), before);
-    // Results contain the time of indexing, so those of repositories that were indexed again
-    // differ.
+    // Compare only the counts: results contain the time of indexing, which changes for reindexed repositories.
     assert_eq!(after.len(), before.len());
     after.retain(|result| before.contains(result));
     before.retain(|result| after.contains(result));
@@ -329,7 +328,7 @@ async fn older_content_is_restored_if_the_newest_is_unusable() {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     settled(&b).await;
-    // Later uploads have files with the same names as the lost content.
+    // Later uploads reuse the names of the lost files, and must not refer to the lost objects.
     let audit = shared.cold.verify(shard, Depth::Contents, &|_| {}).await.unwrap();
     let lost: Vec<_> = audit.problems.iter().map(|lost| (&lost.key, lost.is_needed)).collect();
     assert_eq!(lost, [(key, false)], "only what was lost is missing, and nothing needs it");

@@ -19,7 +19,6 @@ use crate::support::{Origin, TIMEOUT, add, test_git};
 pub const SHARDS: u32 = 4;
 pub const CLUSTER: Uuid = Uuid::from_u128(7);
 
-/// The catalog and cold storage that the nodes of a cluster share.
 pub struct SharedStorage {
     folder: TempDir,
     pub cold: Arc<ColdStorage>,

@@ -1,4 +1,4 @@
-//! Repositories to fetch from, and managers that fetch them.
+//! Test helpers: repositories to fetch from, and managers that fetch them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -172,7 +172,7 @@ impl Catalog {
         leased.map_err(CatalogError::database("leasing a delivery"))
     }
 
-    /// Returns the channel and the event of a delivery, unless it was removed.
+    /// Returns the channel and the event of a delivery; `None` if the delivery was removed.
     pub async fn alert_delivery_content(
         &self,
         id: Uuid,
