@@ -21,7 +21,7 @@ use aeterna_repo::manager::PushReader;
 use aeterna_repo::{ManagerError, RepoManager};
 use tokio::task::spawn_blocking;
 
-use super::query::{Queries, kind_of};
+use super::query::{Queries, kind_of, names_set};
 use super::{EvaluationError, matches};
 use crate::http::AppState;
 
@@ -105,8 +105,7 @@ impl Owners<'_> {
     async fn resolve_sets(&mut self, alerts: Vec<Alert>) -> Result<Vec<Alert>, EvaluationError> {
         let mut resolved = Vec::with_capacity(alerts.len());
         for mut alert in alerts {
-            let text = alert.query.to_ascii_lowercase();
-            if text.contains("set:") || text.contains("context:") {
+            if names_set(&alert.query) {
                 let Some(owner) = self.of(&alert).await? else { continue };
                 match crate::saved::resolve(self.state, &owner, &alert.query).await {
                     Ok(query) => alert.query = query,

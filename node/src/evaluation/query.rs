@@ -6,8 +6,10 @@ use std::sync::Arc;
 use aeterna_access::Caller;
 use aeterna_index::TicketKind;
 use aeterna_index::query::tree::{Count, ResultType};
-use aeterna_index::query::{About, HistoryKind};
-use aeterna_index::search::{PreparedQuery, SearchError, depends_on_time, names_past_revision};
+use aeterna_index::query::{About, HistoryKind, ParseOptions, named_sets};
+use aeterna_index::search::{
+    Linguist, PreparedQuery, SearchError, depends_on_time, names_past_revision,
+};
 use aeterna_repo::catalog::alerts::MatchKind;
 use axum::http::StatusCode;
 use parking_lot::Mutex;
@@ -48,6 +50,10 @@ pub(super) fn kind_of(query: &PreparedQuery) -> Option<MatchKind> {
         (About::Tickets(TicketKind::PullRequest), _) => Some(MatchKind::Pr),
         (About::Tickets(_) | About::Any, _) => None,
     }
+}
+
+pub(super) fn names_set(text: &str) -> bool {
+    !named_sets(text, &ParseOptions::new(&Linguist)).is_empty()
 }
 
 /// Refuses a query that is invalid or cannot be an alert.
