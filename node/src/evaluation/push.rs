@@ -21,7 +21,7 @@ use aeterna_repo::manager::PushReader;
 use aeterna_repo::{ManagerError, RepoManager};
 use tokio::task::spawn_blocking;
 
-use super::query::{Queries, kind_of, names_set};
+use super::query::{Queries, covers_revision, kind_of, names_set};
 use super::{EvaluationError, matches};
 use crate::http::AppState;
 
@@ -198,12 +198,19 @@ impl Changes {
         if watch.query.history().is_some() { self.commits.as_ref() } else { self.files.as_ref() }
     }
 
-    /// Keeps the alerts that may match. What a limit has left out may match all of them.
+    /// Keeps the alerts that may match. If a limit has left files or commits out of the index,
+    /// every alert that covers the pushed revision may match.
     fn candidates(&self, watches: Vec<Watch>) -> Result<Vec<Watch>, SearchError> {
+        let revision = self.push.revision.as_str();
+        let default_branch = self.record.repository.default_branch.as_deref();
         let mut candidates = Vec::new();
         for watch in watches {
             let Some(added) = self.added(&watch) else { continue };
-            if added.cut.is_some() || added.index.may_match(&watch.query)? {
+            let may_match = match added.cut {
+                Some(_) => covers_revision(&watch.alert.query, revision, default_branch),
+                None => added.index.may_match(&watch.query)?,
+            };
+            if may_match {
                 candidates.push(watch);
             }
         }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use aeterna_access::Caller;
 use aeterna_index::TicketKind;
-use aeterna_index::query::tree::{Count, ResultType};
-use aeterna_index::query::{About, HistoryKind, ParseOptions, named_sets};
+use aeterna_index::query::tree::{Count, Filter, Node, ResultType};
+use aeterna_index::query::{About, HistoryKind, ParseOptions, named_sets, parse};
 use aeterna_index::search::{
     Linguist, PreparedQuery, SearchError, depends_on_time, names_past_revision,
 };
@@ -56,6 +56,33 @@ pub(super) fn names_set(text: &str) -> bool {
     !named_sets(text, &ParseOptions::new(&Linguist)).is_empty()
 }
 
+/// Returns false if the query's `rev:` filters exclude a branch or tag.
+pub(super) fn covers_revision(text: &str, revision: &str, default_branch: Option<&str>) -> bool {
+    let Ok(query) = parse(text, &ParseOptions::new(&Linguist)) else { return true };
+    matches_revision(&query.root, revision, default_branch == Some(revision)) != Some(false)
+}
+
+/// Evaluates only the `rev:` filters of a condition; `None` if the result depends on other terms.
+fn matches_revision(node: &Node, revision: &str, is_default: bool) -> Option<bool> {
+    let evaluate = |child: &Node| matches_revision(child, revision, is_default);
+    match node {
+        Node::And(children) | Node::Or(children) => {
+            let decisive = matches!(node, Node::Or(_));
+            let values: Vec<Option<bool>> = children.iter().map(evaluate).collect();
+            match values.contains(&Some(decisive)) {
+                true => Some(decisive),
+                false => (!values.contains(&None)).then_some(!decisive),
+            }
+        }
+        Node::Not(child) => evaluate(child.as_ref()).map(|matches| !matches),
+        Node::Filter(Filter::Revision(name)) => {
+            let name = name.for_revisions().ok()?;
+            Some(name.is_match(revision) || is_default && name.is_match("HEAD"))
+        }
+        _ => None,
+    }
+}
+
 /// Refuses a query that is invalid or cannot be an alert.
 pub async fn check_query(state: &AppState, caller: &Caller, query: &str) -> Result<(), Problem> {
     search::check_query(query, state.config.max_query_bytes)?;
@@ -90,4 +117,31 @@ fn refusal(query: &PreparedQuery, text: &str, has_history: bool) -> Option<&'sta
     } else {
         return None;
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::covers_revision;
+
+    #[test]
+    fn only_rev_filters_exclude_a_revision() {
+        for (query, revision, is_covered) in [
+            ("needle", "topic", true),
+            ("needle rev:HEAD", "main", true),
+            ("needle rev:HEAD", "topic", false),
+            ("needle rev:release/*", "release/1", true),
+            ("needle rev:release/*", "main", false),
+            ("needle rev:next:topic", "topic", true),
+            ("needle rev:next:topic", "main", false),
+            ("needle -rev:main", "topic", true),
+            ("needle -rev:main", "main", false),
+            ("(needle rev:next) OR hay", "main", true),
+            ("type:commit hotfix rev:next", "next", true),
+            ("type:commit hotfix rev:next", "main", false),
+            ("type:diff needle rev:next", "main", false),
+        ] {
+            let found = covers_revision(query, revision, Some("main"));
+            assert_eq!(found, is_covered, "{query} in {revision}");
+        }
+    }
 }
