@@ -96,7 +96,8 @@ fn measure(
     println!("{figures}");
 }
 
-/// Returns the default policies and others such as installations add: for groups, owners and single repositories.
+/// Returns the default policies plus typical additions of an installation: policies for groups, owners and single
+/// repositories.
 fn fifty_policies() -> Result<PolicyEvaluator, Box<dyn Error>> {
     let defaults = DEFAULT_POLICIES.matches("@id(").count();
     let more = (defaults..POLICIES).map(|number| match number % 6 {

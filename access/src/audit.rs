@@ -1,8 +1,8 @@
-//! Audit records. The records of a tenant form a chain: each holds the hash of the one before it, which reveals changed
-//! and missing records.
+//! Audit records. The records of a tenant form a chain: each record holds the hash of the previous record, so that
+//! changed and missing records can be detected.
 //!
-//! Someone who can write to the database can also recompute the whole chain. Only a copy of the chain's last hash, kept
-//! elsewhere, reveals that.
+//! Someone who can write to the database can also recompute the whole chain. Detecting that requires a copy of the
+//! chain's last hash, kept elsewhere.
 
 mod broken;
 mod event;
@@ -18,7 +18,7 @@ pub use self::event::{AuditEvent, Detail, Entitlements, Object};
 #[doc(hidden)]
 pub use crate::compat::audit::*;
 
-/// First byte that is hashed. It has to change with the format of the bytes after it.
+/// Format version, which is the first hashed byte. Increase it when the layout of the hashed bytes changes.
 const FORMAT: u8 = 1;
 
 /// A SHA-256 hash, written in hexadecimal digits.
@@ -72,14 +72,14 @@ pub struct Link {
 }
 
 impl Link {
-    /// Link of the first record, which has no record before it.
+    /// The link that the first record of a chain refers to.
     pub const START: Self = Self { sequence: 0, hash: Digest([0; 32]) };
 }
 
 /// Both ends of a tenant's chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Chain {
-    /// The newest expired record, to which the oldest remaining one refers.
+    /// The newest expired record, to which the oldest remaining record refers.
     pub start: Link,
     pub end: Link,
 }
@@ -123,8 +123,8 @@ impl AuditRecord {
         Link { sequence: self.sequence, hash: self.hash }
     }
 
-    /// Returns the bytes that are hashed: one for the format, then each field after its length in eight bytes. Numbers
-    /// are big-endian with eight bytes; the time is in milliseconds since 1970.
+    /// Returns the bytes that are hashed: the format version, then each field preceded by its length in eight bytes.
+    /// Numbers are big-endian with eight bytes; the time is in milliseconds since 1970.
     pub fn canonical_bytes(&self) -> Vec<u8> {
         let event = &self.event;
         let millis = event.at.unix_timestamp() * 1_000 + i64::from(event.at.millisecond());
@@ -156,7 +156,7 @@ impl AuditRecord {
     }
 }
 
-/// Verifies a tenant's records after `previous`, and returns the link of the last one, from which the next page can be
+/// Verifies a tenant's records after `previous`. Returns the link of the last record, from which the next page can be
 /// verified.
 ///
 /// # Errors
@@ -171,7 +171,7 @@ pub fn verify<'a>(
         if sequence != expected {
             return Err(BrokenChain::Missing { expected, found: sequence });
         }
-        // Comes first because the hash also covers the reference to the previous record.
+        // The hash is checked first, because it also covers the reference to the previous record.
         if record.hash != record.computed_hash() {
             return Err(BrokenChain::Changed { sequence });
         }

@@ -1,4 +1,5 @@
-//! Former public names. Each module re-exports its namesake here, so that the former paths still resolve.
+//! Aliases of renamed public items. The crate's module of the same name re-exports each module below, so that the old
+//! paths resolve.
 
 pub mod audit {
     pub use crate::audit::Entitlements as Standing;

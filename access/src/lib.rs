@@ -1,7 +1,7 @@
 //! Access control: callers, sign-in, policies, the audit log, and the credentials of git remotes.
 //!
 //! The crate does not depend on the HTTP server, the cluster or git. The catalog in `aeterna-repo` stores tokens,
-//! policies and audit records. Credentials are in a separate encrypted document and in no database.
+//! policies and audit records. Credentials are stored in an encrypted document, outside of the database.
 
 pub mod action;
 pub mod audit;

@@ -1,4 +1,4 @@
-//! Checks of addresses to which this server connects on behalf of others. A host name can resolve to any address, and
+//! Checks the addresses to which this server connects on behalf of users. A host name can resolve to any address, and
 //! must not lead to services in this server's own network.
 
 use std::error::Error;
@@ -17,7 +17,7 @@ pub enum AddressRange {
     Private,
     /// The local link, which includes the metadata services of clouds.
     LinkLocal,
-    /// All others: unspecified, multicast, documentation and future use.
+    /// All other non-public addresses: unspecified, multicast, documentation and future use.
     Reserved,
 }
 
@@ -69,7 +69,7 @@ impl AddressRange {
             _ if address.is_private() => Some(Self::Private),
             // Shared address space: RFC 6598.
             [100, 64..=127, ..] => Some(Self::Private),
-            // This network, protocols, benchmarks, multicast and future use: RFC 6890.
+            // The ranges "this network", protocol assignments, benchmarking, multicast and future use: RFC 6890.
             [0 | 224..=255, ..] | [192, 0, 0, _] | [198, 18 | 19, ..] => Some(Self::Reserved),
             _ => address.is_documentation().then_some(Self::Reserved),
         }
@@ -111,8 +111,8 @@ impl std::fmt::Display for AddressRange {
 }
 
 impl AddressPolicy {
-    /// Returns the policy for an OpenID Connect provider. Loopback addresses are allowed if the issuer is one, and
-    /// private addresses if a setting allows them. Link-local and reserved addresses are always refused.
+    /// Returns the policy for an OpenID Connect provider. Loopback addresses are allowed if the issuer has a loopback
+    /// address, and private addresses if a setting allows them. Link-local and reserved addresses are always refused.
     pub fn of_provider(issuer: &Url, allow_private: bool) -> Self {
         let here = is_loopback(issuer);
         Self {
@@ -127,7 +127,7 @@ impl AddressPolicy {
         Self { loopback: false, private: false, proxies: false }
     }
 
-    /// Also allows private and loopback addresses.
+    /// Allows private and loopback addresses besides the public internet.
     pub const fn private() -> Self {
         Self { loopback: true, private: true, proxies: false }
     }

@@ -8,8 +8,8 @@ use reqwest::{NoProxy, Proxy};
 
 use crate::network::{AddressPolicy, CheckedResolver, SystemResolver};
 
-/// A resolver that lets the operator's proxies have any address, and all other names only public ones. Names that are
-/// requested through a proxy are resolved by the proxy.
+/// A resolver that allows any address for the operator's proxies, and only public addresses for all other names. Names
+/// that are requested through a proxy are resolved by the proxy.
 #[derive(Clone, Debug)]
 pub struct PublicResolver {
     proxies: Vec<String>,

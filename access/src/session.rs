@@ -15,7 +15,8 @@ pub const SESSION_TIME: Duration = Duration::hours(12);
 #[serde(rename_all = "camelCase")]
 pub struct Session {
     pub caller: Caller,
-    /// Fingerprint of the administrator token, for a session that was started with it and ends when it is replaced.
+    /// Fingerprint of the administrator token, if the session was started with that token. The session ends when the
+    /// token is replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub administrator: Option<Digest>,
     #[serde(with = "time::serde::timestamp")]

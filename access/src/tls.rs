@@ -1,9 +1,9 @@
-//! Verification of TLS certificates, which accepts the same ones as git.
+//! Verification of TLS certificates, which accepts the same certificates as git.
 //!
-//! webpki treats every trusted certificate as an issuer, and refuses one that a server presents as its own.
-//! `openssl req -x509` makes such certificates, and git accepts them if the operator trusts this very certificate. By
-//! default, that command also puts the server's name only into the subject, which webpki ignores. Verification is never
-//! switched off.
+//! webpki treats every trusted certificate as an issuer, and refuses such a certificate when a server presents it as
+//! its own. `openssl req -x509` makes certificates of this kind, and git accepts them if the operator trusts this very
+//! certificate. By default, that command also puts the server's name only into the subject, which webpki ignores.
+//! Verification is never switched off.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};

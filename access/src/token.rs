@@ -33,7 +33,6 @@ pub const MAX_DESCRIPTION: usize = 200;
 pub struct TokenRecord {
     pub id: Uuid,
     pub tenant: String,
-    /// Principal that the token signs in.
     pub principal: String,
     pub description: String,
     pub roles: BTreeSet<String>,
@@ -54,7 +53,6 @@ pub struct TokenRecord {
 #[derive(Clone, Debug)]
 pub struct NewToken {
     pub tenant: String,
-    /// Principal that the token signs in.
     pub principal: String,
     pub description: String,
     pub roles: BTreeSet<String>,
@@ -168,7 +166,7 @@ impl TokenRecord {
         presented: &PresentedToken,
         now: OffsetDateTime,
     ) -> Result<Caller, TokenError> {
-        // Comes first, so that only the token's owner can cause the other errors.
+        // The secret is checked first, so that only the token's owner can cause the other errors.
         let same_secret = verify_slices_are_equal(&self.hash, &presented.hash).is_ok();
         if !same_secret || self.id != presented.id {
             return Err(TokenError::Secret);
@@ -190,7 +188,7 @@ impl TokenRecord {
         })
     }
 
-    /// Returns the new `last_used_at` after a use, or `None` if the stored one is in the same minute.
+    /// Returns the new `last_used_at` after a use, or `None` if the stored time is in the same minute.
     pub fn last_use_to_store(&self, now: OffsetDateTime) -> Option<OffsetDateTime> {
         let minute = now.truncate_to_minute();
         self.last_used_at.is_none_or(|stored| stored < minute).then_some(minute)

@@ -10,11 +10,9 @@ use crate::tls;
 
 /// Variable with a file of certificates that are trusted besides the system's.
 const FILE: &str = "GIT_SSL_CAINFO";
-/// Variable with a folder of such certificates.
+/// Variable with a folder of certificates that are trusted besides the system's.
 const FOLDER: &str = "GIT_SSL_CAPATH";
 
-/// Returns the TLS configuration.
-///
 /// # Errors
 /// If a variable names a path that cannot be read.
 pub fn client_config() -> Result<ClientConfig, String> {
@@ -22,7 +20,7 @@ pub fn client_config() -> Result<ClientConfig, String> {
     tls::client_config(file.as_deref(), folder.as_deref()).map_err(|error| error.to_string())
 }
 
-/// Returns the TLS configuration, or one with only the system's certificates if a variable names an unreadable path.
+/// Like [`client_config`], but trusts only the system's certificates if a variable names an unreadable path.
 pub fn client_config_of_readable() -> Result<ClientConfig, String> {
     client_config().or_else(|reason| {
         tracing::warn!("{reason}; only the certificates of the system are trusted");

@@ -1,5 +1,4 @@
-//! The certificates that this process presents, and how long they are valid: for metrics and
-//! warnings.
+//! Tracks the validity of the certificates that this process presents, for metrics and warnings.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,10 +14,10 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
 
-/// Share of a certificate's lifetime that is left when its renewal is late; cert-manager renews at
-/// a third.
+/// A renewal is overdue when only this share of a certificate's lifetime is left. cert-manager
+/// renews when a third is left.
 pub const RENEWAL_OVERDUE: f64 = 0.1;
-/// A time after the end of any certificate, as their years have four digits.
+/// A time after the expiry of any certificate, as X.509 years have four digits.
 const FAR_FUTURE: Duration = Duration::from_secs(1 << 38);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,8 +34,8 @@ pub struct Validity {
 }
 
 impl Validity {
-    /// Reads the validity of a certificate. webpki reveals it only in its refusals, so this
-    /// verifies the certificate at the beginning and the end of time.
+    /// Reads the validity period of a certificate. webpki exposes the period only in its errors, so
+    /// this verifies the certificate at a time in the far past and in the far future.
     pub fn of(
         certificate: &CertificateDer<'static>,
         provider: &Arc<CryptoProvider>,

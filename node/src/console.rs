@@ -1,5 +1,5 @@
-//! `println!`, `print!` and `eprintln!` for the whole program. Those of std panic when the reader
-//! has closed the pipe, as in `aeterna search x 2>&1 | head`.
+//! Replacements of `println!`, `print!` and `eprintln!` for the whole program. The macros of std
+//! panic when the reader has closed the pipe, as in `aeterna search x 2>&1 | head`.
 
 /// Writes a line to standard error, and ignores failures.
 macro_rules! eprintln {

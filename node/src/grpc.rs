@@ -25,8 +25,8 @@ use crate::http::search::{number_of, permit_of};
 use crate::http::{AppState, forward};
 use crate::telemetry::traces;
 
-/// How long another node's search part waits for a slot. It is short, as other nodes may hold the
-/// same shards.
+/// How long a part of another node's search waits for a slot. The wait is short, as other nodes may
+/// hold the same shards.
 const PART_WAIT: Duration = Duration::from_secs(1);
 
 pub struct NodeService {

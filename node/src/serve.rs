@@ -1,4 +1,4 @@
-//! The server: opens the parts, runs them and shuts them down.
+//! The server: opens its components, runs them and shuts them down.
 
 mod database;
 mod folders;
@@ -44,20 +44,20 @@ const DRAIN_SHARE: u32 = 75;
 const END_SHARE: u32 = 90;
 /// Pause between attempts to open the database.
 const RETRY: Duration = Duration::from_secs(2);
-/// Time for threads to end after everything else has.
+/// Time limit for threads to exit at the end of a shutdown.
 const THREADS_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// Otherwise anyone on the network could read everything.
+    /// Without access control, anyone on the network could read everything.
     #[error(
         "refusing to listen on {0}: without access control, only loopback addresses such as 127.0.0.1:8080 are \
          served; set `access.administrator_token_file` or `openid.issuer` (`aeterna docs access`)"
     )]
     NotLoopback(SocketAddr),
-    /// Otherwise tokens would cross the network in clear text.
+    /// Without TLS, tokens would cross the network in clear text.
     #[error(
         "refusing to listen on {0} without TLS: set `http.tls_certificate` and `http.tls_key`, or put a proxy that \
          speaks TLS before this server and set `http.behind_proxy`"
@@ -187,7 +187,7 @@ struct OpenedNode {
     metrics: Arc<Metrics>,
 }
 
-/// Takes the folders and the database, then runs the node until it is asked to stop.
+/// Locks the folders and the database, then runs the node until it is asked to stop.
 async fn run_node<F: Future<Output = ()> + Send + 'static>(
     config: Config,
     starting: &Starting,
@@ -293,7 +293,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     Ok(())
 }
 
-/// Opens the node's share of the cluster, if there is one, and the repositories.
+/// Opens the repositories, and prepares to join the cluster if one is configured.
 async fn open(
     config: &Config,
     starting: &Starting,

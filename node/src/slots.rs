@@ -15,15 +15,15 @@ const RELEASE_AFTER: Duration = Duration::from_millis(100);
 
 static SLOW_CLIENTS: Semaphore = Semaphore::const_new(MAX_SLOW_CLIENTS);
 
-/// The slot of a running search, which holds the permit for it.
+/// The slot of a running search, which must hold a permit of the semaphore.
 #[derive(Debug)]
 pub struct Slot {
     slots: Arc<Semaphore>,
     released: OnceLock<Released>,
 }
 
-/// A slot that was given to another search. The first search does not get it back, as it mostly
-/// waits from then on.
+/// A slot that a search has given up. The search does not get the slot back, as it mostly waits for
+/// its client from then on.
 #[derive(Debug)]
 struct Released {
     slots: Arc<Semaphore>,
@@ -61,8 +61,8 @@ impl Slot {
 }
 
 impl Drop for Released {
-    /// Takes back the added permit: the search returns its own when it ends, which would be one too
-    /// many.
+    /// Removes the permit that `release` has added. The search returns its own permit when it ends,
+    /// which would leave one permit too many.
     fn drop(&mut self) {
         if self.slots.forget_permits(1) == 0 {
             let slots = Arc::clone(&self.slots);

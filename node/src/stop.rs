@@ -22,11 +22,12 @@ pub struct Stop {
 }
 
 impl Stop {
-    /// Handles a signal: the first one starts the shutdown, a second one stops immediately. Returns
-    /// whether this is the second.
+    /// Handles a signal: the first signal starts the shutdown, and the second stops immediately.
+    /// Returns whether this is the second signal.
     ///
-    /// Only signals count. Kubernetes sends SIGTERM after its preStop hook, which has already
-    /// called [`Self::begin`], and that signal must not cut off running work.
+    /// A call of [`Self::begin`] does not count as a signal. Kubernetes sends SIGTERM after its
+    /// preStop hook, which has already called that method, and this SIGTERM must not cut off
+    /// running work.
     pub fn signal(&self) -> bool {
         self.begin();
         let is_second = self.signalled.swap(true, Ordering::AcqRel);
@@ -57,7 +58,8 @@ impl Stop {
         self.failed.get().map(String::as_str)
     }
 
-    /// Returns how much of `limit` is left since the shutdown began; all of it before that.
+    /// Returns how much of `limit` is left since the shutdown began, or all of `limit` before the
+    /// shutdown.
     pub fn remaining(&self, limit: Duration) -> Duration {
         self.asked_at.get().map_or(limit, |asked| limit.saturating_sub(asked.elapsed()))
     }

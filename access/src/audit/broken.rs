@@ -15,7 +15,7 @@ pub enum BrokenChain {
     Changed {
         sequence: u64,
     },
-    /// A record was replaced by another one whose hash is right.
+    /// A record was replaced by another record with a valid hash, so the next record does not refer to it.
     Replaced {
         previous: u64,
         sequence: u64,
@@ -91,7 +91,7 @@ impl fmt::Display for BrokenChain {
     }
 }
 
-/// Writes the records as the subject of a sentence, with its verb.
+/// Writes the start of a sentence about a range of records: the subject, and the verb in singular or plural.
 fn missing(f: &mut fmt::Formatter<'_>, first: u64, last: u64) -> fmt::Result {
     match first == last {
         true => write!(f, "record {first} is"),

@@ -9,15 +9,15 @@ use time::OffsetDateTime;
 use crate::action::{Action, Scope};
 use crate::caller::{Caller, SignIn};
 
-/// Characters kept of each text, except the tenant and the details.
+/// Maximum number of characters in each field, except the tenant and the details.
 const MAX_TEXT: usize = 2_000;
-/// Characters kept of the details. A caller with hundreds of groups fits.
+/// Maximum number of characters in the details; enough for a caller with hundreds of groups.
 const MAX_DETAIL: usize = 50_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditEvent {
-    /// Tenant whose chain has the record.
+    /// Tenant in whose chain the event is recorded.
     pub tenant: String,
     /// Time of the event, to the millisecond.
     #[serde(with = "time::serde::rfc3339")]
@@ -29,9 +29,7 @@ pub struct AuditEvent {
     pub action: String,
     pub resource: String,
     pub allowed: bool,
-    /// Id of the request that caused the event.
     pub request_id: String,
-    /// Further information; may be empty.
     pub detail: String,
 }
 
@@ -139,7 +137,6 @@ pub struct Detail {
     pub url: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// The caller's roles, groups and scopes.
     #[serde(flatten)]
     pub standing: Entitlements,
 }
@@ -150,7 +147,7 @@ impl fmt::Display for Detail {
     }
 }
 
-/// Roles, groups and scopes that a caller's permissions followed from, stored as JSON in the details of an event.
+/// The roles, groups and scopes that a caller had at a decision, stored as JSON in the details of an event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entitlements {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]

@@ -9,29 +9,28 @@ use std::path::{Path, PathBuf};
 use async_trait::async_trait;
 use uuid::Uuid;
 
-/// Size in bytes that a document must stay below.
+/// Exclusive upper limit of a document's size.
 pub const MAX_DOCUMENT_BYTES: u64 = 32 << 20;
-/// Attempts to read the newest document while others replace it.
+/// Maximum number of attempts to read the newest document, which a concurrent write may delete.
 const ATTEMPTS: usize = 8;
 const EXTENSION: &str = "sealed";
 
-/// Storage of encrypted documents.
 #[async_trait]
 pub trait SealedDocuments: std::fmt::Debug + Send + Sync {
     /// Returns the newest document and its number.
     ///
     /// # Errors
-    /// A reason to show to people.
+    /// A message for users.
     async fn newest(&self) -> Result<Option<(u64, Vec<u8>)>, String>;
 
-    /// Writes a document unless its number is taken, and then deletes earlier ones. Returns whether it was written.
+    /// Writes a document unless its number is taken, and then deletes the earlier documents. Returns whether the
+    /// document was written.
     ///
     /// # Errors
-    /// A reason to show to people.
+    /// A message for users.
     async fn create(&self, number: u64, bytes: Vec<u8>) -> Result<bool, String>;
 }
 
-/// Documents in a local folder.
 #[derive(Clone, Debug)]
 pub struct FolderDocuments(PathBuf);
 
@@ -80,8 +79,8 @@ impl FolderDocuments {
         Err(io::Error::other("it is replaced all the time"))
     }
 
-    /// Writes a document under a temporary name and links it to its final one. So the final name never has a partial
-    /// document, and linking fails if the number is taken.
+    /// Writes a document under a temporary name, then hard-links it to the final name. So the final name never has a
+    /// partial document, and linking fails if the number is taken.
     fn write(&self, number: u64, bytes: &[u8]) -> io::Result<bool> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.0)?;
         self.remove_unfinished()?;

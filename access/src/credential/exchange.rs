@@ -17,14 +17,12 @@ use crate::trusted;
 
 const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
 const DEADLINE: Duration = Duration::from_secs(10);
-/// Largest response, in bytes.
 const MAX_RESPONSE_BYTES: usize = 256 << 10;
 /// A token is replaced this long before it expires, because a fetch takes some time.
 pub(super) const MARGIN: time::Duration = time::Duration::minutes(10);
-/// Maximum number of cached tokens.
 const MAX_TOKENS: usize = 10_000;
 
-/// HTTP client for these services, and a cache of tokens that only this node uses.
+/// HTTP client for token exchanges, with this node's cache of tokens.
 #[derive(Debug, Default)]
 pub(super) struct Exchange {
     client: OnceLock<Client>,
@@ -38,7 +36,7 @@ pub(super) struct Token {
 }
 
 impl Exchange {
-    /// Returns the HTTP client. It follows no redirects, so that a secret only reaches the host that it is for.
+    /// Returns the HTTP client. It follows no redirects, so that a secret reaches only the intended host.
     pub(super) fn client(&self) -> Result<&Client, String> {
         if let Some(client) = self.client.get() {
             return Ok(client);

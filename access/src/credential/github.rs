@@ -10,7 +10,7 @@ use super::exchange::{Exchange, MARGIN, Token};
 use super::kind::Credential;
 use crate::token::Secret;
 
-/// Lifetime of the JWT in seconds. GitHub accepts ten minutes at most, and clocks differ.
+/// GitHub accepts a lifetime of ten minutes at most; the rest is a margin for clock skew.
 const JWT_LIFETIME_SECONDS: i64 = 8 * 60;
 const SKEW: i64 = 60;
 
@@ -58,7 +58,7 @@ impl Exchange {
             );
         };
         let repository = parts.next().map(|name| name.strip_suffix(".git").unwrap_or(name));
-        // The key has the time of the last change, so that a replaced secret gets new tokens.
+        // The cache key includes the time of the last change, so that a replaced secret gets new tokens.
         let changed = credential.changed_at.unix_timestamp_nanos();
         let known = (credential.id, format!("{changed}/{}", owner.to_lowercase()));
         if let Some(token) = self.cached_token(&known) {

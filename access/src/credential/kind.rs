@@ -11,9 +11,8 @@ use super::error::CredentialError;
 use super::prefix::{Prefix, Protocol};
 use crate::token::Secret;
 
-/// Longest secret, in bytes.
 const MAX_SECRET_BYTES: usize = 64 << 10;
-/// Longest text in any other field, in bytes.
+/// Maximum length of each field other than the secret.
 const MAX_TEXT_BYTES: usize = 16 << 10;
 /// Base64 of the beginning of an unencrypted OpenSSH key: `openssh-key-v1` and the cipher `none`.
 const UNENCRYPTED: &str = "b3BlbnNzaC1rZXktdjEAAAAABG5vbmU";
@@ -43,7 +42,7 @@ pub(super) struct SharedToken {
     /// `None` while a node requests the token.
     #[serde(serialize_with = "serialize_option")]
     pub(super) token: Option<Secret>,
-    /// End of the token's use, or of the wait for it.
+    /// Expiry of the token. While a node requests the token, the time at which other nodes stop waiting.
     #[serde(with = "time::serde::rfc3339")]
     pub(super) until: OffsetDateTime,
 }
@@ -63,18 +62,17 @@ pub struct NewCredential {
     pub expires_at: Option<OffsetDateTime>,
 }
 
-/// New values for a credential. `None` keeps the current one.
+/// New values for a credential. `None` keeps the current value.
 #[derive(Clone, Debug, Default)]
 pub struct Replacement {
     pub secret: Option<SecretLocation>,
     /// Host keys, for an SSH key.
     pub known_hosts: Option<String>,
-    /// New expiry. A new secret without it has an unknown expiry.
+    /// New expiry. If the secret is replaced and this is `None`, the expiry becomes unknown.
     pub expires_at: Option<OffsetDateTime>,
 }
 
 impl Replacement {
-    /// Applies the replacement to a credential.
     pub(super) fn of(self, given: &NewCredential) -> Result<NewCredential, CredentialError> {
         let mut new = given.clone();
         new.expires_at = match &self.secret {
@@ -165,7 +163,7 @@ pub enum LoginSecret {
     },
     /// A credential exists, but must not be sent to this remote.
     Withheld {
-        /// Reason and remedy.
+        /// Message that says why, and how to fix it.
         reason: String,
     },
 }
@@ -243,7 +241,7 @@ impl NewCredential {
 }
 
 impl Kind {
-    /// Returns the secret in the form that git needs, or an error if it cannot be one of this kind.
+    /// Returns the secret in the form that git needs, or an error if the secret is invalid for this kind of credential.
     pub(super) fn normalized(&self, secret: &Secret) -> Result<Secret, CredentialError> {
         let text = secret.expose().trim_matches(['\r', '\n', ' ']);
         if text.is_empty() {

@@ -1,7 +1,7 @@
 //! Access tokens of OAuth 2.0.
 //!
-//! A provider may replace the refresh token at each use, and treat the reuse of an old one as theft. So only one node
-//! at a time exchanges it, and all nodes share the access token.
+//! A provider may replace the refresh token at each use, and treat the reuse of an old refresh token as theft. So only
+//! one node at a time performs the exchange, and all nodes share the access token.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use super::kind::{Credential, Kind, SecretLocation, SharedToken};
 use super::store::{IdentityStore, find_by_id};
 use crate::token::Secret;
 
-/// Time after which other nodes stop waiting for the one that exchanges the token.
+/// Time after which other nodes stop waiting for the node that exchanges the token.
 const CLAIM_TIMEOUT: time::Duration = time::Duration::seconds(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Number of polls while waiting. Together they take longer than [`CLAIM_TIMEOUT`].
@@ -38,9 +38,9 @@ struct TokenResponse {
 /// State of the access token when a node needs it.
 enum TokenState {
     Token(Secret),
-    /// Another node is requesting it.
+    /// Another node is requesting the token.
     Asked,
-    /// This node has to request it, with this credential.
+    /// This node must request the token, with this credential.
     Mine(Box<Credential>),
 }
 
@@ -92,8 +92,8 @@ impl IdentityStore {
             }
             one.exchanged = None;
             if let Ok((token, seconds, refresh)) = &answer {
-                // The margin would leave nothing of a token that lasts a few minutes, so it is used for half of its
-                // lifetime.
+                // Subtracting the margin would leave no time for a token that lasts only a few minutes, so such a token
+                // is used for half of its lifetime.
                 let lasts = time::Duration::seconds(*seconds);
                 let until = now + (lasts - MARGIN).max(lasts / 2);
                 one.exchanged = Some(SharedToken { token: Some(token.clone()), until });

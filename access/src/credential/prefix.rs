@@ -7,7 +7,6 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_enco
 use serde::{Deserialize, Serialize};
 use url::Host;
 
-/// Longest prefix, in bytes.
 const MAX_BYTES: usize = 1024;
 /// Characters that are percent-encoded when a prefix is printed, so that it can be parsed again.
 const ENCODED: &AsciiSet = &CONTROLS.add(b' ').add(b'%').add(b'/').add(b'?').add(b'#').add(b'\\');
@@ -51,7 +50,6 @@ pub struct Prefix {
     folders: Vec<String>,
 }
 
-/// The text is not a valid prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "expected a host, and folders if it is for some of its repositories only, such as git.example.com/acme: {0}"
@@ -105,7 +103,7 @@ impl FromStr for Prefix {
         let (host, port, more) = match authority[end..].find(':').map(|at| at + end) {
             Some(colon) => match authority[colon + 1..].parse() {
                 Ok(port) => (&authority[..colon], Some(port), ""),
-                // `host:path`
+                // The colon of `host:path` is followed by a path instead of a port.
                 Err(_) => (&authority[..colon], None, &authority[colon + 1..]),
             },
             None => (authority, None, ""),

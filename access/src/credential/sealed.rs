@@ -22,7 +22,6 @@ use crate::token::Secret;
 const MAGIC: &[u8; 8] = b"aecred\x00\x01";
 const KEY_ID: usize = 4;
 const HEADER: usize = MAGIC.len() + KEY_ID + NONCE_LEN;
-/// Shortest key, in bytes.
 const MIN_KEY_BYTES: usize = 32;
 /// Maximum number of keys in a file.
 const MAX_KEYS: usize = 16;
@@ -33,7 +32,7 @@ pub(super) struct SealingKeys(Vec<SealingKey>);
 struct SealingKey {
     id: [u8; KEY_ID],
     key: RandomizedNonceKey,
-    /// Base for secrets with other purposes.
+    /// Key material from which [`SealingKeys::derived`] derives secrets.
     derived: hkdf::Prk,
 }
 
@@ -45,7 +44,7 @@ pub(super) enum SealingKeyError {
         "a key has {0} bytes; it needs at least {MIN_KEY_BYTES}, such as from `openssl rand -hex 32`"
     )]
     Short(usize),
-    /// More keys than a rotation needs.
+    /// The file has more than `MAX_KEYS` keys.
     #[error("it has more than {MAX_KEYS} keys")]
     TooMany,
     #[error("the cryptography library failed")]
@@ -64,8 +63,8 @@ impl SealingKeys {
         }
     }
 
-    /// Returns a secret for another purpose from each key, the newest first. All nodes derive the same secrets, and
-    /// they change with the keys.
+    /// Derives a secret for `purpose` from each key, the newest key first. All nodes derive the same secrets, which
+    /// change when the keys are rotated.
     pub(super) fn derived(&self, purpose: &str) -> Result<Vec<Secret>, CredentialError> {
         let derive = |key: &SealingKey| {
             let purpose = [b"aeterna secret for ".as_slice(), purpose.as_bytes()];

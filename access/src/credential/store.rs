@@ -25,15 +25,15 @@ use crate::token::Secret;
 
 /// Maximum number of credentials, for all tenants together.
 const MAX_CREDENTIALS: usize = 10_000;
-/// Age up to which a fetch uses the cached document, because many fetches begin at the same time.
+/// How long fetches reuse the cached document. Many fetches begin at the same time.
 const CACHE_TTL: Duration = Duration::from_secs(2);
 /// Interval between checks whether the Vault token has to be renewed.
 const RENEW_INTERVAL: Duration = Duration::from_secs(60);
-/// Attempts to write a change while other nodes write theirs.
+/// Maximum number of attempts to write a change that conflicts with writes of other nodes.
 const ATTEMPTS: usize = 16;
 /// User name for access tokens on hosts that ignore it.
 const TOKEN_USER: &str = "x-access-token";
-/// User name for access tokens on Bitbucket Cloud, which requires it.
+/// Host of Bitbucket Cloud, and the user name that it requires for access tokens.
 const BITBUCKET: (&str, &str) = ("bitbucket.org", "x-token-auth");
 
 #[derive(Debug)]
@@ -160,7 +160,8 @@ impl IdentityStore {
         .await
     }
 
-    /// Returns secrets for another purpose than credentials, the newest first. They are the same on every node.
+    /// Derives a secret for `purpose` from each encryption key, the newest key first. The secrets are the same on every
+    /// node.
     pub async fn derived(&self, purpose: &str) -> Result<Vec<Secret>, CredentialError> {
         self.keys_or_first().await?.derived(purpose)
     }
@@ -176,7 +177,8 @@ impl IdentityStore {
         Ok(Secret::new(String::from_utf8_lossy(&text)))
     }
 
-    /// Encrypts a secret from [`Self::seal`] with the newest key. Returns `None` if it already has that key.
+    /// Re-encrypts a secret from [`Self::seal`] with the newest key. Returns `None` if the secret is already encrypted
+    /// with that key.
     pub fn resealed(&self, owner: Uuid, sealed: &str) -> Result<Option<String>, CredentialError> {
         let (keys, bytes, number) = (self.keys.read()?, decoded(sealed)?, number_of(owner));
         if keys.is_of_first_key(&bytes) {
@@ -185,7 +187,7 @@ impl IdentityStore {
         Ok(Some(STANDARD.encode(keys.seal(number, keys.open(number, &bytes)?)?)))
     }
 
-    /// Returns the keys, and creates the first one if there is no document yet.
+    /// Returns the keys, and creates the first key if there is no document yet.
     async fn keys_or_first(&self) -> Result<SealingKeys, CredentialError> {
         let mut known = self.known.lock().await;
         let is_first = self.read(&mut known).await?.number == 0;
@@ -261,7 +263,7 @@ impl IdentityStore {
                 basic(None, token.await.map_err(failed)?)
             }
             Kind::OAuth { .. } => {
-                // GitLab requires this name. All other hosts except Bitbucket ignore it.
+                // GitLab requires the user name `oauth2`. All other hosts except Bitbucket ignore the name.
                 let user = (remote.host != BITBUCKET.0).then(|| "oauth2".to_owned());
                 basic(user.as_ref(), self.access_token(one.id).await.map_err(failed)?)
             }
@@ -334,7 +336,8 @@ impl IdentityStore {
     }
 }
 
-/// Returns the number that ties a sealed secret to its owner. Its highest bit is set, so no document has it.
+/// Returns the number that ties a sealed secret to its owner. The highest bit is set, so the number never equals a
+/// document's number.
 fn number_of(owner: Uuid) -> u64 {
     let (high, low) = owner.as_u64_pair();
     (high ^ low) | (1 << 63)

@@ -52,7 +52,8 @@ impl Settings {
     }
 }
 
-/// Returns false only if the claim says so: some providers omit it, and some send it as a string.
+/// Returns false only if `email_verified` is explicitly false. Some providers omit the claim, and some send it as a
+/// string.
 fn email_is_verified(claims: &Claims) -> bool {
     match claims.get("email_verified") {
         None => true,

@@ -19,7 +19,7 @@ const SLOW_DOWN: u64 = 5;
 /// Upper limits in seconds for the provider's polling interval and the lifetime of a code.
 const MAX_INTERVAL: u64 = 60;
 const MAX_LIFETIME: u64 = 3600;
-/// Longest user code, in bytes.
+/// Maximum length of a user code, in bytes.
 const MAX_USER_CODE: usize = 64;
 
 /// State of a pending sign-in. It is serialised with its secret, so that any node can poll.
@@ -87,7 +87,7 @@ impl Provider {
         })
     }
 
-    /// Polls once.
+    /// Asks the provider once whether the person has confirmed the sign-in.
     ///
     /// # Errors
     /// [`SignInError::Refused`] if the person refuses, and [`SignInError::TimedOut`] once the code has expired.

@@ -18,7 +18,7 @@ use crate::trusted;
 const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
 /// Deadline of a request, including the whole response body.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Largest response body, in bytes; key sets with certificates take tens of kilobytes.
+/// Key sets with certificates take tens of kilobytes.
 const MAX_RESPONSE_BYTES: usize = 256 << 10;
 
 pub(super) struct Http {

@@ -52,7 +52,7 @@ pub(super) struct MetadataCache {
     issuer: String,
     interval: Duration,
     newest: RwLock<Option<Arc<Metadata>>>,
-    /// Locked during a fetch, so that one request fetches for all.
+    /// Locked during a fetch, so that concurrent requests share one fetch.
     last_fetch: Mutex<LastFetch>,
 }
 
@@ -77,7 +77,7 @@ impl MetadataCache {
         }
         match self.last_fetch.try_lock() {
             Ok(last) => self.refresh(last, Some(&cached)).await,
-            // Another request is fetching, and this one need not wait.
+            // Another request is fetching, so use the cached metadata without waiting.
             Err(_) => Ok(cached),
         }
     }
@@ -148,7 +148,7 @@ impl MetadataCache {
             let (configured, found) = (self.issuer.clone(), quoted(&endpoints.issuer));
             return Err(ProviderError::Issuer { configured, found });
         }
-        // Only browsers use this endpoint; the others are checked with each request.
+        // Only browsers use this endpoint, so it is checked here. The other endpoints are checked with each request.
         self.http.check(&endpoints.authorization_endpoint)?;
         let set: JwkSet = self.http.get(&endpoints.jwks_uri).await?;
         let keys: Vec<SigningKey> = set.keys.into_iter().filter_map(SigningKey::new).collect();
@@ -160,7 +160,8 @@ impl MetadataCache {
 }
 
 impl Endpoints {
-    /// Returns how to send the client secret: as configured, unless the provider only supports the other way.
+    /// Returns how to send the client secret: by the configured method, unless the provider supports only the other
+    /// method.
     pub(super) fn client_authentication(
         &self,
         configured: ClientAuthentication,
@@ -185,7 +186,7 @@ impl Metadata {
 }
 
 impl SigningKey {
-    /// Returns `None` for encryption keys, symmetric keys and unsupported ones.
+    /// Returns `None` for encryption keys, symmetric keys and keys of unsupported types.
     fn new(key: Jwk) -> Option<Self> {
         let public = DecodingKey::from_jwk(&key).ok()?;
         let common = key.common;

@@ -14,7 +14,7 @@ use crate::token::Secret;
 pub const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 /// Default of [`Settings::clock_skew`].
 pub const CLOCK_SKEW: Duration = Duration::from_secs(60);
-/// Largest clock skew; with more, expired tokens would stay valid for too long.
+/// Upper limit of the clock skew. A larger skew would keep expired tokens valid for too long.
 pub const MAX_CLOCK_SKEW: Duration = Duration::from_secs(300);
 
 /// Scope that many providers require for refresh tokens.
@@ -35,14 +35,14 @@ pub struct Settings {
     /// Audience of access tokens for this server; `None` accepts only ID tokens.
     pub audience: Option<String>,
     pub claims: ClaimNames,
-    /// Tenant of tokens without a tenant claim. If [`ClaimNames::tenant`] is set and this is not, such tokens are
+    /// Tenant of tokens without a tenant claim. If this is `None` and [`ClaimNames::tenant`] is set, such tokens are
     /// refused.
     pub default_tenant: Option<String>,
     /// Roles of all callers from this provider.
     pub default_roles: BTreeSet<String>,
     /// Further roles by group.
     pub group_roles: BTreeMap<String, BTreeSet<String>>,
-    /// Tolerated difference between the provider's clock and this one.
+    /// Tolerated difference between the provider's clock and this server's.
     pub clock_skew: Duration,
     pub algorithms: Vec<Algorithm>,
     /// Allows a provider with a private address. This also enables the proxy of `HTTPS_PROXY`, which resolves names
@@ -55,7 +55,7 @@ pub struct Settings {
 /// Names of claims. Dots lead into nested claims, as in `realm_access.roles`.
 #[derive(Clone, Debug)]
 pub struct ClaimNames {
-    /// Claims with the principal's name, of which the first that the token has is used. `sub` is unique and never
+    /// Claims that may hold the principal's name; the first claim that the token has is used. `sub` is unique and never
     /// reassigned. `email` and `preferred_username` are readable in policies, but only safe if people cannot change
     /// them at the provider.
     pub principal: Vec<String>,

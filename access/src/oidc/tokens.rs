@@ -14,7 +14,7 @@ use super::settings::{ClientAuthentication, Settings};
 use crate::caller::Caller;
 use crate::token::Secret;
 
-/// Lifetime of an access token in seconds: the default if the provider does not state it, and the maximum.
+/// Lifetime of an access token in seconds, if the provider does not state it.
 const LIFETIME: i64 = 300;
 const MAX_LIFETIME: i64 = 3600;
 
@@ -95,7 +95,7 @@ impl Provider {
         if renewed.tokens.subject != tokens.subject {
             return Err(TokenRefusal::Subject.into());
         }
-        // Without a new refresh token, the old one stays valid.
+        // Without a new refresh token, the old refresh token stays valid.
         let kept = || tokens.refresh_token.clone();
         renewed.tokens.refresh_token = renewed.tokens.refresh_token.or_else(kept);
         Ok(renewed)
@@ -156,7 +156,7 @@ impl Provider {
         let mut form = form.to_vec();
         let mut user = None;
         match (secret, authentication) {
-            // RFC 6749, section 2.3.1, requires form encoding for both.
+            // RFC 6749, section 2.3.1, requires form encoding for the client id and the secret.
             (Some(secret), ClientAuthentication::Basic) => {
                 user = Some((encode(id), encode(secret)))
             }
@@ -268,7 +268,7 @@ mod tests {
         }
         fake.provider(|_| {}).refresh(&tokens(&fake)).await.unwrap_err();
         let requests = fake.requests(TOKENS);
-        // `aeterna:a+secret%3A%2B`
+        // Base64 of `aeterna:a+secret%3A%2B`.
         assert_eq!(requests[0].header("authorization"), "Basic YWV0ZXJuYTphK3NlY3JldCUzQSUyQg==");
         assert_eq!(requests[0].form("client_secret"), "");
         assert_eq!(requests[1].header("authorization"), "");

@@ -19,7 +19,7 @@ impl Reads {
     const PUBLIC: Self = Self(1);
     const FORK: Self = Self(1 << 1);
     const ARCHIVED: Self = Self(1 << 2);
-    /// The repository's name, but only if the policies mention it.
+    /// The repository's name if the policies mention it, and `OTHER_NAME` otherwise.
     const KNOWN_NAME: Self = Self(1 << 3);
     const TENANT: Self = Self(1 << 4);
     const DEFAULT_BRANCH: Self = Self(1 << 5);
@@ -42,7 +42,8 @@ impl Reads {
         reduce(policy, &Self::of_expression, &BitOr::bitor, scope).unwrap_or(Self::EVERYTHING)
     }
 
-    /// Returns the attributes that an expression reads, or `None` to combine those of its parts.
+    /// Returns the attributes that an expression reads, or `None` if they are the union of what its subexpressions
+    /// read.
     fn of_expression(expression: &Expr) -> Option<Self> {
         let is_resource = |expression: &Expr| matches!(expression, Expr::Var(Var::Resource));
         let is_name = |expression: &Expr| matches!(expression, Expr::GetAttr { expr, attr } if is_resource(expr) && attr == "name");
@@ -105,7 +106,7 @@ impl BitOr for Reads {
     }
 }
 
-/// The part of a repository that a set of policies can read.
+/// The attributes of a repository that a set of policies can read.
 pub(super) struct AttributeView {
     reads: Reads,
     /// String literals in the policies, which include all names of repositories.
@@ -193,9 +194,9 @@ pub(super) fn reduce<T: Clone>(
     Some(tree.body().clauses().iter().map(of_clause).fold(first.clone(), both))
 }
 
-/// A repository with only those attributes that a set of policies reads. The entity for Cedar is built from nothing
-/// else, so a decision holds for every repository of the class. If an attribute was overlooked, it is missing from the
-/// entity, which is an error and denies access.
+/// A repository reduced to the attributes that a set of policies reads. The entity for Cedar is built from these
+/// attributes alone, so a decision holds for every repository of the class. An attribute that the analysis has
+/// overlooked is missing from the entity, which is an error and denies access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Class<T, L> {
     pub(super) id: Option<Uuid>,

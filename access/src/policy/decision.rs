@@ -27,7 +27,7 @@ pub enum Reason {
     Permitted,
     /// At least one policy forbids the action.
     Forbidden,
-    /// No policy permits the action to this caller on this resource. The listed ones permit it to others.
+    /// No policy permits the action to this caller on this resource. The listed policies permit it in other cases.
     NotPermitted(Arc<[String]>),
     /// The caller's token lacks this scope.
     OutOfScope(Scope),
@@ -35,7 +35,7 @@ pub enum Reason {
     WrongResource(ResourceKind),
     /// Evaluation failed as a whole.
     Failed,
-    /// The repository's forge does not show it to the caller.
+    /// The forge's permissions hide the repository from the caller.
     Hidden,
 }
 
@@ -108,7 +108,7 @@ impl Decision {
     }
 }
 
-/// Formats `policy "a"`, `policies "a" and "b"`, or the first few of many.
+/// Formats `policy "a"` or `policies "a" and "b"`. A long list is truncated.
 fn list(names: &[String]) -> String {
     let quoted: Vec<_> =
         names.iter().take(NAMED_POLICIES).map(|name| format!("{name:?}")).collect();

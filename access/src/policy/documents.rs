@@ -27,7 +27,7 @@ pub(super) const STACK_BYTES: usize = 32 * 1024 * 1024;
 
 #[derive(Debug)]
 pub(super) struct Documents {
-    /// Policies whose ids are their places: `document:line:column`.
+    /// The policies, each with its position as its id: `document:line:column`.
     pub(super) policies: Vec<Policy>,
     pub(super) warnings: Vec<Finding>,
     /// Values that cannot occur, with the warnings about them.
@@ -143,7 +143,7 @@ fn skip_comments(text: &str, mut at: usize) -> usize {
 pub(super) fn fingerprint(texts: &BTreeMap<String, String>) -> String {
     let mut digest = Context::new(&SHA256);
     for part in texts.iter().flat_map(|(id, text)| [id, text]) {
-        // Lengths distinguish "a" + "bc" from "ab" + "c".
+        // Prefixing each part with its length distinguishes "a" + "bc" from "ab" + "c".
         digest.update(&(part.len() as u64).to_le_bytes());
         digest.update(part.as_bytes());
     }

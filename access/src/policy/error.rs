@@ -44,7 +44,7 @@ fn more(others: &usize) -> String {
     }
 }
 
-/// An error or a warning at a place in a policy document.
+/// An error or a warning at a position in a policy document.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Finding {
     pub document: String,
@@ -77,7 +77,7 @@ impl Finding {
     }
 }
 
-/// Removes Cedar's number of the policy from a message, which the position replaces.
+/// Removes Cedar's generated policy id from a message, as findings give the position instead.
 fn without_policy(message: &str) -> &str {
     let rest = message.strip_prefix("for policy `").and_then(|rest| rest.split_once("`, "));
     rest.map_or(message, |(_, rest)| rest)

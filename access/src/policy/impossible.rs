@@ -1,5 +1,5 @@
-//! Detection of values in policies that can never occur. A policy with such a value is valid, but applies never or
-//! always.
+//! Detection of values in policies that can never occur. A policy with such a value is valid, but its comparison always
+//! has the same result.
 
 use cedar_policy::pst::{BinaryOp, Expr, Literal, Var};
 use cedar_policy::{Policy, ResourceConstraint};
@@ -10,7 +10,6 @@ use super::class::reduce;
 /// All values of `context.signIn`.
 const SIGN_INS: [&str; 5] = ["local", "node", "administratorToken", "token", "openId"];
 
-/// A value that can never occur.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ImpossibleValue {
     pub(super) value: String,
@@ -32,7 +31,7 @@ pub(super) fn of(policy: &Policy) -> Vec<ImpossibleValue> {
     in_scope.into_iter().chain(in_conditions).collect()
 }
 
-/// Finds the impossible values in an expression, or returns `None` to combine those of its parts.
+/// Finds the impossible values in an expression, or returns `None` to continue with its subexpressions.
 fn in_expression(expression: &Expr) -> Option<Vec<ImpossibleValue>> {
     let found: Vec<_> = match expression {
         Expr::Literal(Literal::EntityUID(uid)) => {
@@ -63,7 +62,7 @@ fn attribute(expression: &Expr) -> Option<&str> {
     }
 }
 
-/// Returns the string that an expression consists of, or the strings of a set.
+/// Returns the value of a string literal, or the string literals of a set.
 fn texts(expression: &Expr) -> Vec<&str> {
     match expression {
         Expr::Literal(Literal::String(text)) if !text.is_empty() => vec![text.as_str()],

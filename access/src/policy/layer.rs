@@ -1,5 +1,5 @@
-//! Layers of an action's policies. Only some layers concern a given caller, and each is evaluated once for many
-//! repositories.
+//! Groups the policies of an action into layers. Only some layers apply to a given caller, and a layer is evaluated
+//! once for all repositories that it cannot distinguish.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ pub(super) struct ActionPolicies {
     pub(super) uid: EntityUid,
     /// Layers whose attributes have the fewest distinct values come first.
     pub(super) layers: Vec<Layer>,
-    /// Names of the policies that permit the action to anyone.
+    /// Names of all `permit` policies for the action.
     pub(super) permits: Arc<[String]>,
 }
 
@@ -141,7 +141,7 @@ impl Layer {
     }
 }
 
-/// Returns the policy's name in explanations: its `@id`, or its place.
+/// Returns the policy's name in explanations: its `@id`, or its position.
 fn name(policy: &Policy) -> String {
     let id = policy.annotation("id").filter(|id| !id.is_empty());
     id.unwrap_or_else(|| policy.id().as_ref()).to_owned()

@@ -35,9 +35,9 @@ pub enum Holder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permission {
     None,
-    /// On those that the caller created.
+    /// Allowed on the resources that the caller has created.
     Own,
-    /// On some, depending on their attributes.
+    /// Allowed on some resources, depending on their attributes.
     Some,
     All,
 }
@@ -53,7 +53,7 @@ pub struct PermissionChange {
     pub example: Option<String>,
 }
 
-/// Roles, groups and string literals in policies. Decisions can only differ by these.
+/// Roles, groups and string literals in policies. Decisions can depend on no other names.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Vocabulary {
     holders: BTreeSet<Holder>,
@@ -79,7 +79,7 @@ impl Vocabulary {
         all
     }
 
-    /// Collects the names in an expression, or returns `None` to combine those of its parts.
+    /// Collects the names in an expression, or returns `None` to continue with its subexpressions.
     fn of_expression(expression: &Expr) -> Option<Self> {
         let mut found = Self::default();
         match expression {
@@ -113,9 +113,10 @@ impl Vocabulary {
 
 struct Samples<'a> {
     tenant: &'a str,
-    /// Name; whether it is public, a fork and archived; and the text used as topic, description and default branch.
+    /// Sample repositories: the name; the flags public, fork and archived; and the text used as topic, description and
+    /// default branch.
     repositories: Vec<(String, [bool; 3], Vec<String>)>,
-    /// Host and URL.
+    /// Sample requests: host and URL.
     requests: Vec<(String, String)>,
 }
 
@@ -217,7 +218,7 @@ impl Permission {
 }
 
 impl PolicyEvaluator {
-    /// Returns the roles that these policies mention and the built-in ones.
+    /// Returns the built-in roles and the roles that these policies mention.
     pub fn roles(&self) -> BTreeSet<&str> {
         let named = self.vocabulary.holders.iter().filter_map(|holder| match holder {
             Holder::Role(name) => Some(name.as_str()),
@@ -232,8 +233,8 @@ impl PolicyEvaluator {
         Permission::of(action.resource(), &samples.decide(self, holder, action))
     }
 
-    /// Returns the permissions in a tenant that differ with `other` policies, for all roles and groups in either set.
-    /// It takes a while, so call it from a thread that may block.
+    /// Returns the permissions in a tenant that differ under `other` policies, for all roles and groups in either set.
+    /// This is slow, so call it from a thread that may block.
     pub fn permission_changes(&self, other: &Self, tenant: &str) -> Vec<PermissionChange> {
         let both = self.vocabulary.clone().and(other.vocabulary.clone());
         let samples = Samples::new(tenant, &both.texts);

@@ -65,9 +65,9 @@ pub struct PolicyEvaluator {
 /// The repositories on which a caller may perform an action.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VisibleRepositories {
-    /// Their ids, in the order of the input.
+    /// Ids of the repositories, in the order of the input.
     pub ids: Vec<Uuid>,
-    /// Reason for which none is visible, or the first distinct errors of policies that could not be evaluated.
+    /// The reason why no repository is visible, or the first distinct errors of policies that could not be evaluated.
     pub errors: Vec<String>,
 }
 
@@ -112,8 +112,9 @@ impl PolicyEvaluator {
         &self.types.sets
     }
 
-    /// Supplies the members of [`Self::sets`]. Without them, a policy that reads `resource.sets` cannot be evaluated,
-    /// and permits nothing. `revision` must change whenever the members do; it extends the fingerprint.
+    /// Supplies the members of [`Self::sets`]. Without the members, a policy that reads `resource.sets` cannot be
+    /// evaluated, and permits nothing. `revision` must change whenever the members change, and becomes part of the
+    /// fingerprint.
     #[must_use]
     pub fn with_sets(mut self, revision: u128, membership: Membership) -> Self {
         if self.sets().is_empty() {
@@ -143,8 +144,8 @@ impl PolicyEvaluator {
         &self.warnings
     }
 
-    /// Rejects values that can never occur, because a `forbid` with one has no effect. Values that the policies
-    /// `before` already had only cause a warning.
+    /// Rejects values that can never occur, because a `forbid` with such a value has no effect. Values that were
+    /// already in the policies `before` only cause a warning.
     pub fn check_values(&self, before: &Self) -> Result<(), PolicyError> {
         let is_known = |value: &String| before.impossible.iter().any(|(known, _)| known == value);
         let new = self.impossible.iter().filter(|(value, _)| !is_known(value));
@@ -242,7 +243,7 @@ impl PolicyEvaluator {
     }
 }
 
-/// Returns the reason for a denial that needs no policies.
+/// Returns the reason for a denial that can be decided without evaluating policies.
 fn refusal(caller: &Caller, action: Action, resource: ResourceKind) -> Option<Reason> {
     if resource != action.resource() {
         return Some(Reason::WrongResource(resource));

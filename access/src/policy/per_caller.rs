@@ -6,10 +6,9 @@ use parking_lot::Mutex;
 
 use crate::caller::Caller;
 
-/// Maximum number of callers in the cache.
 const MAX_CALLERS: usize = 1024;
 
-/// A cached value for each caller, which is replaced when its basis changes.
+/// A cached value for each caller. `B` is the basis: the other inputs of the value, whose change invalidates it.
 pub struct PerCaller<B, V>(Mutex<HashMap<Caller, (B, V)>>);
 
 impl<B: PartialEq, V: Clone> PerCaller<B, V> {

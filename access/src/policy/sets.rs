@@ -36,7 +36,8 @@ fn strings(expression: &Expr) -> Vec<String> {
     }
 }
 
-/// Returns the sets that a policy names, or `None` if it reads `sets` in another way than to look for full names.
+/// Returns the sets that a policy names, or `None` if the policy uses `resource.sets` for anything but testing for
+/// literal full names.
 pub(super) fn named_by(policy: &Policy) -> Option<BTreeSet<String>> {
     let names = |expression: &Expr| match expression {
         Expr::BinaryOp {

@@ -17,7 +17,8 @@ use crate::caller::Caller;
 /// Maximum number of cached verdicts per caller.
 const MAX_VERDICTS: usize = 512;
 
-/// Cache for the latest callers of one set of policies. It needs no invalidation, because a set never changes.
+/// Verdicts for recent callers under one set of policies. The cache needs no invalidation, because a set of policies
+/// never changes.
 #[derive(Default)]
 pub(super) struct VerdictCache(PerCaller<(), Result<Arc<CachedCaller>, Arc<PolicyError>>>);
 

@@ -5,13 +5,13 @@ use reqwest::redirect::Policy;
 use reqwest::{Client, RequestBuilder, Response};
 use url::Url;
 
-/// Limit of requests, which no sign-in needs.
+/// Maximum number of requests in one sign-in; a guard against redirect loops.
 const MOST_STEPS: usize = 20;
 
 pub struct Browser {
     client: Client,
     cookies: Vec<Cookie>,
-    /// URL at which nothing listens. Tests read the provider's answer from it.
+    /// Redirect URL, at which nothing listens. Tests read the provider's answer from its query string.
     callback: Url,
 }
 

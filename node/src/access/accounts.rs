@@ -1,5 +1,5 @@
-//! The users and organisations of forges that a caller may find. They are those that are connected
-//! with a repository that the caller may find.
+//! The users and organisations of forges that a caller may find. An account is visible if it is
+//! linked to a repository that the caller may find.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::readers::may_find;
 
-/// Visible accounts, cached for the last callers.
+/// Visible accounts, cached for recent callers.
 #[derive(Default)]
 pub struct VisibleAccounts(PerCaller<CacheInputs, Arc<HashSet<RepositoryId>>>);
 

@@ -22,8 +22,8 @@ pub struct AdministratorFile {
 
 struct CachedToken {
     token: Option<AdministratorToken>,
-    /// The version of the file that `token` was read from; `None` if the file was too young to tell
-    /// versions apart.
+    /// The version of the file that `token` was read from; `None` if the file was modified too
+    /// recently for its timestamp to identify a version.
     file: Option<FileVersion>,
 }
 
@@ -53,7 +53,7 @@ impl AdministratorFile {
         Ok(Self { path, known: Mutex::new(CachedToken { token, file: None }) })
     }
 
-    /// Returns the current token of the file; `None` if it has no valid one.
+    /// Returns the current token; `None` if the file has no valid token.
     pub fn token(&self) -> Option<AdministratorToken> {
         let mut known = self.known.lock();
         let file = fs::metadata(&self.path).ok().as_ref().and_then(FileVersion::of);

@@ -1,7 +1,8 @@
-//! Permissions of the owners of alerts, who send no request when their alerts are evaluated.
+//! Checks the permissions of an alert's owner. Alerts are evaluated outside of any request, so the
+//! owner is identified by the sign-in that the alert has stored.
 //!
-//! Unlike a search, which goes on with what it knew last, every check here reads the catalog and
-//! fails if that does not answer.
+//! While the catalog is unavailable, searches use cached permissions. The checks in this module
+//! fail instead.
 
 use std::time::Instant;
 
@@ -19,7 +20,8 @@ use super::policies::LoadError;
 use super::readers::may_find;
 use super::{Access, Control, attributes_of};
 
-/// Identity providers do not report removed accounts, so alerts end this long after a sign-in.
+/// Alerts are paused this long after their owner's last sign-in, because identity providers do not
+/// report removed accounts.
 const SIGN_IN_LIFETIME: Duration = Duration::days(30);
 
 const TOKEN_ENDED: &str = "the token that created the alert was revoked or has expired";
@@ -31,7 +33,7 @@ const SIGN_IN_UNKNOWN: &str = "the server no longer accepts the sign-in that cre
 pub enum Permission {
     Granted,
     Denied,
-    /// The alert must end, for this reason.
+    /// The owner's sign-in is invalid, so the alert must be paused. The text gives the reason.
     OwnerGone(&'static str),
 }
 
@@ -47,14 +49,14 @@ pub enum PermissionsUnavailable {
 #[derive(Serialize, Deserialize)]
 struct Credential {
     caller: Caller,
-    /// Fingerprint of the administrator token, if that was used.
+    /// Fingerprint of the administrator token, if the caller signed in with that token.
     administrator: Option<Digest>,
     #[serde(with = "time::serde::timestamp")]
     created_at: OffsetDateTime,
 }
 
 impl Access {
-    /// Returns the text that an alert stores about its owner.
+    /// Serialises the caller's sign-in, to be stored with an alert.
     pub fn alert_credential(&self, caller: &Caller) -> String {
         let control =
             self.control.as_ref().filter(|_| caller.sign_in == SignIn::AdministratorToken);
@@ -63,12 +65,12 @@ impl Access {
             administrator: control.and_then(Control::administrator),
             created_at: OffsetDateTime::now_utc(),
         };
-        // All keys are text, so writing it as JSON cannot fail.
+        // Serialisation cannot fail: all map keys are strings.
         serde_json::to_string(&credential).unwrap_or_default()
     }
 
-    /// Returns an alert's owner with their current roles and groups, or the reason why the alert
-    /// must end.
+    /// Returns an alert's owner with their current roles and groups. The inner error is the reason
+    /// why the alert must be paused.
     pub async fn alert_owner(
         &self,
         credential: &str,
@@ -97,7 +99,8 @@ impl Access {
         })
     }
 
-    /// Decides whether the owner of an alert may see a repository now. It works on every node.
+    /// Decides whether the owner of an alert may see a repository, by the current permissions. The
+    /// repository need not be on this node.
     pub async fn alert_may_see(
         &self,
         credential: &str,
@@ -113,7 +116,8 @@ impl Access {
         })
     }
 
-    /// Decides whether a caller may see a repository now. It works on every node.
+    /// Decides whether a caller may see a repository, by the current permissions. The repository
+    /// need not be on this node.
     pub async fn may_see(
         &self,
         caller: &Caller,
@@ -123,7 +127,8 @@ impl Access {
         Ok(repository.is_some_and(|repository| self.finds(caller, &repository)))
     }
 
-    /// Reloads the permissions if they have changed, and returns a repository unless it was removed.
+    /// Reloads changed policies and forge permissions, and reads a repository from the catalog.
+    /// Returns `None` if the repository was removed.
     pub async fn with_current_permissions(
         &self,
         id: RepositoryId,
@@ -131,7 +136,8 @@ impl Access {
         let catalog = self.manager.catalog();
         let record = catalog.record(id).await?.filter(|record| !record.removed);
         if let Some(control) = &self.control {
-            // After other errors, the former policies stay in force, and `follow` logs the error.
+            // Only errors of the catalog fail the check. If new policies are invalid, the old
+            // policies stay in force, and `follow` logs the error.
             if control.policies.version().is_some()
                 && let Err(LoadError::Catalog(error)) = control.policies.refresh(catalog).await
             {
@@ -142,8 +148,9 @@ impl Access {
         Ok(record.map(|record| record.repository))
     }
 
-    /// Decides about a repository from [`Self::with_current_permissions`]. It fails while the
-    /// repository is hidden from everyone because its forge does not answer.
+    /// Decides whether an owner may find a repository that [`Self::with_current_permissions`] has
+    /// returned. Fails while the repository is hidden from everyone because its forge does not
+    /// answer.
     pub fn owner_finds(
         &self,
         owner: &Caller,
@@ -179,8 +186,9 @@ impl Access {
             && self.allows(caller, Action::SearchRepository, &Resource::Repository(attributes))
     }
 
-    /// Stores the roles and groups in a token of the identity provider, unless this node has stored
-    /// the same ones recently. The request does not wait for the write.
+    /// Records the roles and groups of an OpenID Connect sign-in in the catalog, for
+    /// [`Self::alert_owner`]. The write runs in the background, and is skipped if this node has
+    /// recently recorded the same values.
     pub(super) fn note_sign_in(&self, control: &Control, caller: &Caller) {
         let person = (caller.tenant.clone(), caller.principal.clone());
         if caller.sign_in != SignIn::OpenId

@@ -1,5 +1,5 @@
 //! A cache of credentials that the catalog has confirmed. It saves a query per request, and keeps
-//! searches available while the catalog is not.
+//! searches working during an outage of the catalog.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -46,7 +46,7 @@ impl<K: Eq + Hash, V: Clone> CredentialCache<K, V> {
         self.get_within(key, GRACE)
     }
 
-    /// Returns a record that was kept within [`GRACE`], for other purposes than signing in.
+    /// Returns a record that was cached within [`GRACE`]. Must not be used to sign a caller in.
     pub fn recent(&self, key: &K) -> Option<V> {
         self.get_within(key, GRACE)
     }

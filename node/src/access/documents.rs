@@ -1,9 +1,9 @@
 //! Changes of single policy documents, as clients of a Cedar Agent make them.
 //!
-//! Such a client sends the files of a commit one by one, and does not mark the last one. An
+//! Such a client sends the files of a commit one by one, and does not mark the last file. An
 //! incomplete commit may allow too much, or may revoke the client's permission to send the rest. So
 //! each document creates a version that is stored before the response, and nodes apply the newest
-//! version only when no other has followed for a while.
+//! version only when no further version has followed for a while.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,13 @@ use aeterna_repo::catalog::{CatalogError, PolicyVersion};
 use super::Access;
 use super::policies::PolicyChangeError;
 
-/// Prefix of these versions' comments, by which nodes recognise them.
+/// Prefix of the comment of each version that this API creates. Nodes recognise such versions by
+/// this prefix.
 const COMMENT: &str = "Cedar Agent API: ";
-/// Attempts to store a change while others change the policies.
+/// Maximum number of attempts to store a change that conflicts with concurrent changes.
 const ATTEMPTS: usize = 10;
 
-/// Returns whether the version may be followed by others that belong to the same change.
+/// Returns whether further versions of the same change may follow this version.
 pub fn may_be_incomplete(version: &PolicyVersion) -> bool {
     version.comment.starts_with(COMMENT)
 }

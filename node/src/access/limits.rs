@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 
 use crate::config::Config;
 
-/// Period over which a rate is averaged. After a pause, a burst of as many requests is allowed.
+/// Period over which a rate is averaged. An idle client may send the requests of a whole period in
+/// one burst.
 const AVERAGED_OVER: Duration = Duration::from_secs(10);
 /// Number of principals and tenants to remember, besides those with requests in progress.
 const MAX_ENTRIES: usize = 10_000;
@@ -39,7 +40,7 @@ struct Usage {
     /// The time at which the requests so far would end if they had arrived evenly at the allowed
     /// rate.
     even_until: Instant,
-    /// Each request in progress holds a clone, so the reference count is their number.
+    /// Each request in progress holds a clone, so the reference count gives the number of requests.
     in_progress: Arc<()>,
 }
 
@@ -51,7 +52,7 @@ pub struct InProgress {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exceeded {
-    /// Whether the limit is the tenant's.
+    /// Whether the tenant's limit was exceeded, as opposed to the principal's.
     of_tenant: bool,
     kind: LimitKind,
     limit: u64,
@@ -108,7 +109,7 @@ impl Limits {
     }
 }
 
-/// Removes entries if there are too many, first those whose removal changes nothing.
+/// Evicts entries if the map is full, beginning with the idle entries.
 fn evict(used: &mut HashMap<Consumer, Usage>, now: Instant) {
     let is_full = |used: &HashMap<Consumer, Usage>| {
         // Compare with the capacity, too. Otherwise each request would scan the map while many
@@ -142,8 +143,8 @@ impl Usage {
         Arc::strong_count(&self.in_progress) as u64 - 1
     }
 
-    /// Checks whether another request is allowed. Returns the exceeded limit and the time to wait
-    /// otherwise.
+    /// Checks whether another request is allowed. The error has the exceeded limit and the time to
+    /// wait.
     fn check(&self, allowance: Allowance, now: Instant) -> Result<(), (LimitKind, u64, Duration)> {
         let Allowance { per_second, concurrent } = allowance;
         if concurrent > 0 && self.in_progress() >= concurrent {

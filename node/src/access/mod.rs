@@ -164,14 +164,14 @@ impl Access {
         }
     }
 
-    /// Returns the access control that applies to a caller. `None` for the administrator token:
-    /// with it, policies that lock everybody out can be replaced.
+    /// Returns the access control that applies to a caller. The administrator token is exempt
+    /// (`None`), so that it can replace policies that lock everybody out.
     fn control_of(&self, caller: &Caller) -> Option<&Control> {
         self.control.as_ref().filter(|_| caller.sign_in != SignIn::AdministratorToken)
     }
 
-    /// Returns whether decisions about a caller are recorded, which requires that the caller has
-    /// signed in.
+    /// Returns whether decisions about a caller go into the audit log. Only callers who have signed
+    /// in are audited.
     pub fn records(&self, caller: &Caller) -> bool {
         self.is_on() && !matches!(caller.sign_in, SignIn::Local | SignIn::Node)
     }
@@ -188,7 +188,8 @@ impl Access {
         self.record_as(caller, action.name(), object, operation, allowed).await
     }
 
-    /// Records a decision under the name of an action, which policies need not know.
+    /// Like [`Self::record`], but takes the action as a name, which need not be an action of the
+    /// policies.
     pub async fn record_as(
         &self,
         caller: &Caller,

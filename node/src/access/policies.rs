@@ -15,14 +15,14 @@ use super::documents::may_be_incomplete;
 use super::policy_sets::PolicySets;
 use super::{Access, Control};
 
-/// Interval at which newer policies are looked for.
+/// Interval between checks for newer policies.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Time without further versions after which a series of changes counts as complete.
 const SETTLES_IN: Duration = Duration::from_secs(2);
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
 pub enum PolicySource {
-    /// The catalog. Until someone stores policies there, the built-in ones apply.
+    /// The catalog. The built-in policies apply until someone stores policies there.
     Catalog,
     /// A file, or a folder with `*.cedar` files.
     Path(PathBuf),
@@ -36,7 +36,8 @@ pub struct Policies {
     /// The newest version that may belong to a series of changes, and the time at which it was
     /// first seen.
     unsettled: Mutex<(u64, Instant)>,
-    /// Keeps a slow refresh from replacing newer sets with those that it read earlier.
+    /// Serialises refreshes, so that a slow refresh cannot overwrite newer repository sets with
+    /// outdated ones.
     refreshing: tokio::sync::Mutex<()>,
 }
 
@@ -44,12 +45,12 @@ pub struct Policies {
 pub struct PolicyChange {
     /// The version to replace; `None` for the newest.
     pub expected: Option<u64>,
-    /// Cedar policies by name of their document.
+    /// Cedar policies by document name.
     pub documents: BTreeMap<String, String>,
     pub comment: String,
 }
 
-/// Reasons to reject new policies. The previous ones stay in force.
+/// Reasons to reject new policies. The previous policies stay in force.
 #[derive(Debug, thiserror::Error)]
 pub enum PolicyChangeError {
     #[error(transparent)]
@@ -98,7 +99,7 @@ impl Policies {
         Arc::clone(&self.now.read())
     }
 
-    /// Returns the version in force; 0 for the built-in policies, `None` for those from files.
+    /// Returns the version in force; 0 for the built-in policies, `None` for policies from files.
     pub fn version(&self) -> Option<u64> {
         matches!(self.source, PolicySource::Catalog).then(|| *self.version.lock())
     }
@@ -165,8 +166,8 @@ async fn evaluator(
     Ok(PolicySets::read(&policies, catalog).await?.apply(policies)?)
 }
 
-/// Returns the documents of a version, or of the newest, and its number. `None` stands for the
-/// built-in policies.
+/// Returns the number and the documents of a version, by default the newest. `None` in place of the
+/// documents stands for the built-in policies.
 async fn read(
     source: &PolicySource,
     catalog: &Catalog,
@@ -237,12 +238,12 @@ impl Access {
         }
     }
 
-    /// Stores new policies, and returns their version. They apply to this node at once, and to
-    /// others within a second.
+    /// Stores new policies, and returns their version. They apply on this node at once, and on
+    /// other nodes within a second.
     ///
     /// # Errors
     ///
-    /// When they are invalid, or another version was stored in the meantime.
+    /// When the policies are invalid, or another version was stored in the meantime.
     pub async fn change_policies(
         &self,
         by: &str,
@@ -261,7 +262,7 @@ impl Access {
         Ok(version)
     }
 
-    /// Gives policies the current members of the sets that they name.
+    /// Resolves the repository sets that the policies name to their current members.
     pub(super) async fn with_sets(
         &self,
         policies: PolicyEvaluator,
@@ -269,7 +270,8 @@ impl Access {
         Ok(PolicySets::read(&policies, self.manager.catalog()).await?.apply(policies)?)
     }
 
-    /// Returns whether the policies in force, or newer ones that are about to be, name a set.
+    /// Returns whether a repository set is named by the policies in force, or by newer policies
+    /// that are about to take effect.
     pub async fn policy_names_set(&self, full_name: &str) -> Result<bool, LoadError> {
         let Some(Control { policies, .. }) = &self.control else { return Ok(false) };
         let names_it = |one: &PolicyEvaluator| one.sets().iter().any(|name| name == full_name);

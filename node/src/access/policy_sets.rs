@@ -1,4 +1,4 @@
-//! Gives policies the members of the repository sets that they name.
+//! Resolves the repository sets that policies name to their members.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,7 +12,8 @@ use crate::api::json;
 use crate::saved::definition::Members;
 use crate::saved::items::{Reference, full_name};
 
-/// The stored sets that policies name, in all tenants, each with its place among the names.
+/// The stored sets that policies name, in all tenants, each with its index in
+/// [`PolicyEvaluator::sets`].
 pub struct PolicySets(Vec<(usize, SavedItem)>);
 
 impl PolicySets {
@@ -34,7 +35,8 @@ impl PolicySets {
         xxh3_128(&json(&parts.collect::<Vec<_>>()))
     }
 
-    /// A set has only repositories of its own tenant. One that does not exist has none.
+    /// Attaches the members of the sets to the policies. A set contains only repositories of its
+    /// own tenant, and a set that does not exist is empty.
     pub fn apply(self, policies: PolicyEvaluator) -> Result<PolicyEvaluator, PolicyError> {
         let revision = self.revision();
         let mut of_tenants: HashMap<String, Vec<(usize, Members)>> = HashMap::new();

@@ -26,7 +26,8 @@ impl ForgeReaders {
         self.0.read().now.clone()
     }
 
-    /// Returns whether nobody finds a repository while some forge's permissions are outdated.
+    /// Returns whether a repository may be hidden because of outdated permissions: it has no
+    /// readers, and the permissions of some forge have expired.
     pub fn is_outdated(&self, id: RepositoryId) -> bool {
         let known = self.0.read();
         let Some(readers) = &known.now else { return false };
@@ -35,7 +36,7 @@ impl ForgeReaders {
             && (has_none(&id) || readers.issues.get(&id).is_some_and(has_none))
     }
 
-    /// Reads the permissions again if their version has changed. After an error, the old ones
+    /// Reloads the permissions if their version has changed. After an error, the old permissions
     /// remain.
     pub async fn refresh(&self, catalog: &Catalog) -> Result<(), CatalogError> {
         let version = catalog.readers_version().await?;

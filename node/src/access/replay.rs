@@ -19,7 +19,8 @@ use super::policies::PolicyChangeError;
 use super::visible::attributes_of;
 
 const REPLAY_PERIOD: time::Duration = time::Duration::DAY;
-/// Limit of records, divided equally among the tenants; the newest ones are used.
+/// Maximum number of records to replay, divided equally among the tenants. The newest records are
+/// used.
 const MAX_RECORDS: u64 = 20_000;
 const PAGE: u32 = 1_000;
 
@@ -33,13 +34,13 @@ pub struct Preview {
     pub skipped: u64,
 }
 
-/// A decision with a different result.
+/// A past decision that the new policies would reverse.
 #[derive(Debug)]
 pub struct ChangedDecision {
-    /// The last event of this kind.
+    /// The newest of the audit events that this decision stands for.
     pub event: AuditEvent,
     pub times: u64,
-    /// The new result.
+    /// The result under the new policies.
     pub allowed: bool,
 }
 
@@ -148,7 +149,7 @@ async fn events(
 fn kind_of(event: &AuditEvent) -> [String; 6] {
     let AuditEvent { tenant, principal, sign_in, action, resource, detail, .. } = event;
     let standing = event.caller().map(|caller| Entitlements::from(&caller).to_string());
-    // Decisions about a tenant or the cluster do not depend on their names.
+    // A decision about a tenant or the cluster does not depend on the resource's name.
     let of_all = action.parse().is_ok_and(|action: Action| {
         matches!(action.resource(), ResourceKind::Tenant | ResourceKind::Cluster)
     });

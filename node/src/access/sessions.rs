@@ -27,8 +27,8 @@ impl Access {
         self.store_session(&session).await
     }
 
-    /// Creates a session for the command line, and returns its token. It serves providers that
-    /// renew a sign-in without an ID token.
+    /// Creates a session for the command line, and returns its token. This is needed for providers
+    /// that renew a sign-in without an ID token.
     pub async fn begin_command_session(
         &self,
         caller: &Caller,

@@ -99,7 +99,7 @@ impl SignInMethods {
     }
 }
 
-/// Returns the caller with the administrator token, who has every role.
+/// Returns the caller that the administrator token signs in, with every role.
 fn administrator() -> Caller {
     Caller {
         principal: "administrator".to_owned(),
@@ -144,8 +144,8 @@ impl Access {
         Ok(Arc::new(caller.in_request(request_id)))
     }
 
-    /// Decodes the caller that another node has sent. Versions without access control send none,
-    /// which is accepted only if this node has no access control either.
+    /// Decodes the caller that another node has sent. Releases without access control send no
+    /// caller, which is accepted only if this node has no access control either.
     pub fn decode_caller(&self, caller: &[u8], request_id: &str) -> Result<Arc<Caller>, Status> {
         let caller = match caller {
             [] if self.is_on() => {

@@ -21,8 +21,8 @@ use crate::cache::{Cache, Digester, Key, Kind, Lookup};
 /// How long to wait for another thread that computes the same set.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Visible repositories, cached for the last callers in memory, and for others in Redis if it is
-/// configured.
+/// Visible repositories by caller. Memory caches them for recent callers, and Redis, if configured,
+/// for all callers.
 pub struct VisibleSets {
     last: PerCaller<CacheInputs, Arc<HashSet<RepositoryId>>>,
     cache: Arc<Cache>,
@@ -42,8 +42,8 @@ impl PartialEq for CacheInputs {
         let readers = |basis: &Self| basis.readers.as_ref().map(Arc::as_ptr);
         Arc::ptr_eq(&self.policies, &other.policies)
             && readers(self) == readers(other)
-            // Comparing addresses is enough: as this cache holds a reference, the set is copied
-            // before it changes.
+            // Comparing addresses is enough: this cache holds a reference, so a changed set is
+            // always a new allocation.
             && Arc::ptr_eq(&self.of_tenant, &other.of_tenant)
             && self.generations == other.generations
     }
@@ -76,8 +76,8 @@ impl VisibleSets {
         &self,
         manager: &RepoManager,
         (policies, readers): (Arc<PolicyEvaluator>, Option<Arc<Readers>>),
-        // `known_as` differs from the caller in the tenant, so that each collection of a tenant has
-        // a separate set.
+        // `known_as` is the cache key: the caller with the collection as its tenant, so that each
+        // collection has a separate entry.
         (caller, known_as): (&Caller, &Caller),
         of_tenant: Visible,
     ) -> Visible {
@@ -179,7 +179,7 @@ fn find(
 }
 
 /// Returns the repository whose permissions apply: for a part, the whole repository; for issues,
-/// the repository that they belong to. `None` if it is not known yet.
+/// the repository that they belong to. `None` if that repository is not known yet.
 fn governing_repository(info: &RepositoryInfo, readers: Option<&Readers>) -> Option<RepositoryId> {
     match is_of_issues(&info.tenant) {
         true => readers?.issues.get(&info.id).copied(),

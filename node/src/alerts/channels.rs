@@ -1,4 +1,4 @@
-//! The destinations of alerts: which ones the settings allow, and how their secrets are stored.
+//! Checks the destinations of alerts against the settings, and encrypts their secrets.
 
 use aeterna_access::credential::{CredentialError, IdentityStore};
 use aeterna_access::network::{AddressPolicy, AddressRange, RefusedUrl};
@@ -55,7 +55,8 @@ pub(super) fn address_policy(is_private: bool) -> AddressPolicy {
     if is_private { AddressPolicy::private() } else { AddressPolicy::public() }
 }
 
-/// Describes a refusal without the address, which would reveal the server's network.
+/// Describes why a URL was refused. The text omits the IP address, which would reveal the server's
+/// network.
 pub(super) fn refusal(refused: &RefusedUrl) -> String {
     let RefusedUrl::Address { host, range, .. } = refused else { return refused.to_string() };
     let advice = match range {
@@ -91,7 +92,7 @@ pub fn allowed_address(config: &Config, text: &str) -> Result<Address, String> {
 #[derive(Debug)]
 pub struct ChannelSecrets {
     pub url: Secret,
-    /// Only webhooks have one.
+    /// `None` for all channels except webhooks.
     pub signing_secret: Option<Secret>,
 }
 

@@ -14,7 +14,7 @@ use crate::config::{Config, SmtpSecurity};
 
 type Transport = AsyncSmtpTransport<Tokio1Executor>;
 
-/// SMTP's replies to a missing or refused sign-in, which an operator can put right.
+/// SMTP reply codes for missing or refused authentication, which an operator can fix.
 const SIGN_IN_CODES: [u16; 3] = [530, 534, 535];
 
 /// Checks at the start that the settings for e-mail are complete.

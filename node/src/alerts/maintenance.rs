@@ -1,4 +1,4 @@
-//! Removes old events, and encrypts the secrets of channels anew after a rotation of the key.
+//! Removes old events, and re-encrypts the secrets of channels after a key rotation.
 
 use std::time::Duration;
 
@@ -28,7 +28,8 @@ async fn expire(alerts: &Alerts) -> Result<(), ManagerError> {
     Ok(())
 }
 
-/// Goes on after a secret that cannot be decrypted, and returns the last such error.
+/// Re-encrypts all secrets with the newest key. A secret that cannot be decrypted is skipped, and
+/// the last such error is returned.
 async fn reseal(alerts: &Alerts) -> Result<(), ManagerError> {
     let Some(identities) = alerts.manager.identities() else { return Ok(()) };
     let catalog = alerts.manager.catalog();

@@ -1,8 +1,9 @@
 //! Sends the events of search alerts to their channels.
 //!
-//! The catalog holds the queue. Every node takes due deliveries from it (`queue`), checks the
-//! owner's permissions again, and sends an e-mail (`mail`) or posts JSON (`webhook`, `chat`). A
-//! delivery is marked only after its receiver has accepted it, so it arrives at least once.
+//! A delivery is one event for one channel. Deliveries are queued in the catalog. Every node takes
+//! due deliveries from the queue (`queue`), checks the permissions of the alert's owner again, and
+//! sends an e-mail (`mail`) or posts JSON (`webhook`, `chat`). A delivery is marked as sent only
+//! after the receiver has accepted it, so it arrives at least once.
 
 pub mod channels;
 mod chat;
@@ -29,7 +30,7 @@ use crate::api::alerts::AlertEvent;
 use crate::config::Config;
 use crate::telemetry::Metrics;
 
-/// Time that a receiver has to accept a message.
+/// Time limit for sending one message.
 pub const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of test messages that a person can request from a node in an hour.
 pub const TESTS_PER_HOUR: u64 = 20;
@@ -44,13 +45,13 @@ pub struct Alerts {
     pub tests: HourlyLimit,
     mails: HourlyLimit,
     clients: webhook::Clients,
-    /// Makes the queue look for due deliveries at once.
+    /// Wakes the task that sends due deliveries.
     pub due: Notify,
 }
 
 /// The content of one delivery.
 struct Message {
-    /// Id of the delivery.
+    /// The delivery's id, by which a receiver can detect a repeated message.
     id: Uuid,
     alert: Alert,
     event: AlertEvent,
@@ -58,11 +59,12 @@ struct Message {
     page: String,
 }
 
-/// A failed attempt. The text is shown to the alert's owner, and never contains a secret.
+/// A failed attempt to send a message. The text is shown to the alert's owner, and never contains a
+/// secret.
 #[derive(Debug)]
 enum SendError {
     Temporary(String),
-    /// The receiver or a limit names the earliest time of the next attempt.
+    /// The next attempt must wait for this time, because of `Retry-After` or a rate limit.
     Postponed(String, Duration),
     Permanent(String),
 }

@@ -1,4 +1,4 @@
-//! Takes due deliveries from the catalog, makes one attempt for each, and plans the next.
+//! Takes due deliveries from the catalog, makes one attempt for each, and schedules retries.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,11 +17,13 @@ use crate::access::Permission;
 use crate::api;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
-/// Time after which another attempt begins if this one has recorded no outcome.
+/// How long a node reserves a delivery. If the node records no outcome in this time, the delivery
+/// is attempted again.
 const LEASE: Duration = SEND_TIMEOUT.saturating_add(Duration::from_secs(5));
-/// Attempts that a node makes at once.
+/// Maximum number of concurrent attempts on a node.
 const MAX_RUNNING: u32 = 256;
-/// Attempts that a node makes at once to one server, so that a slow one does not delay the others.
+/// Maximum number of concurrent attempts from a node to one receiver, so that a slow receiver does
+/// not delay the others.
 const MAX_PER_RECEIVER: u32 = 8;
 /// Pauses between attempts, in seconds. The last attempt is a little more than a day after the first.
 const PAUSES: [u64; 10] = [2, 10, 30, 120, 600, 1_800, 7_200, 18_000, 36_000, 36_000];
@@ -32,7 +34,8 @@ struct Running {
     receivers: HashMap<Id, String>,
 }
 
-/// A node that stops finishes its attempts, and leaves further deliveries to other nodes.
+/// Sends deliveries until the node stops. Running attempts are finished, and further deliveries are
+/// left to other nodes.
 pub async fn run(alerts: &Arc<Alerts>, stop: &CancellationToken) {
     let mut running = Running::default();
     let mut is_failing = false;
@@ -77,7 +80,7 @@ async fn start_due(alerts: &Arc<Alerts>, running: &mut Running) -> Result<(), Ca
 
 async fn deliver(alerts: &Alerts, due: &DueDelivery) -> Result<(), CatalogError> {
     let catalog = alerts.manager.catalog();
-    // If either is missing, the delivery was removed with it.
+    // Removing a channel or an event also removes its deliveries.
     let Some((channel, event)) = catalog.alert_delivery_content(due.id).await? else {
         return Ok(());
     };
@@ -88,7 +91,7 @@ async fn deliver(alerts: &Alerts, due: &DueDelivery) -> Result<(), CatalogError>
         let seconds = SEND_TIMEOUT.as_secs();
         Err(SendError::Temporary(format!("the receiver did not answer within {seconds} seconds")))
     });
-    // The person who asked for a test waits for its outcome.
+    // Test messages are not retried, because a person is waiting for the outcome.
     let pause = PAUSES.get(due.attempts as usize).copied().filter(|_| !is_test);
     let outcome = attempted.unwrap_or_else(|error| planned(error, pause.map(Duration::from_secs)));
     let delay = (OffsetDateTime::now_utc() - created_at).try_into().unwrap_or_default();
@@ -100,7 +103,7 @@ async fn deliver(alerts: &Alerts, due: &DueDelivery) -> Result<(), CatalogError>
     catalog.finish_alert_delivery(due, &outcome).await
 }
 
-/// Plans the next attempt after `pause`, or none if there is no pause left.
+/// Schedules a retry after `pause`. Without a pause, the delivery has failed for good.
 fn planned(error: SendError, pause: Option<Duration>) -> DeliveryOutcome {
     let (error, after) = match error {
         SendError::Temporary(error) => (error, pause),
@@ -173,7 +176,7 @@ async fn send(alerts: &Alerts, channel: &Channel, message: &Message) -> Result<(
     alerts.clients.post(to, secrets.signing_secret.as_ref(), message, body).await
 }
 
-/// Logs a cause that is for operators, and returns an error for the alert's owner.
+/// Logs the cause of an internal error for operators, and returns an error for the alert's owner.
 fn internal(what: &str, error: &dyn std::fmt::Display) -> SendError {
     tracing::warn!(%error, "{what}");
     SendError::Temporary(format!("{what}; the server's log has the cause"))

@@ -1,4 +1,4 @@
-//! Limits on the number of messages that one person causes.
+//! Hourly limits on the number of messages per person.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -7,7 +7,8 @@ use parking_lot::Mutex;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Counts for each person on this node, during the hour after the person's first message.
+/// Counts the messages of each person on this node. A count is reset an hour after its first
+/// message.
 pub struct HourlyLimit {
     most: u64,
     counts: Mutex<HashMap<(String, String), (Instant, u64)>>,

@@ -1,9 +1,9 @@
-//! The words of a message about an event, which e-mail, chat, the feed and the pages share. Every
-//! text is a single line without control characters; each format still has to escape it.
+//! The text that describes an event in e-mail, chat, the feed and the web pages. Every string is a
+//! single line without control characters; each format still has to escape it.
 
 use crate::api::alerts::{AlertEvent, AlertMatch};
 
-/// Characters shown of a match's place and title.
+/// Maximum number of characters shown of a match's location and title.
 const MAX_LABEL_CHARS: usize = 200;
 const SHORT_COMMIT_CHARS: usize = 10;
 
@@ -51,7 +51,7 @@ impl Summary {
         }
     }
 
-    /// Returns the headline after the alert's name.
+    /// Returns the alert's name followed by the headline.
     pub fn title(&self, alert: &str) -> String {
         format!("{}: {}", one_line(alert), self.headline)
     }

@@ -22,8 +22,8 @@ pub(super) const SECRET_PREFIX: &str = "whsec_";
 /// Longest pause that a receiver can ask for with `Retry-After`.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
 
-/// A client for public hosts and one for private hosts. Each is built at its first use, which reads
-/// the system's certificates.
+/// An HTTP client for public hosts and another for private hosts. Each is built on first use,
+/// because building a client reads the system's certificates.
 #[derive(Default)]
 pub(super) struct Clients([OnceLock<Result<Client, String>>; 2]);
 

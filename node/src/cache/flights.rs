@@ -32,7 +32,8 @@ pub enum FlightState {
 }
 
 impl Flights {
-    /// Returns the computation of a key, and whether it is new. The caller must end a new one.
+    /// Returns the computation of a key, and whether this call has started it. If so, the caller
+    /// must call [`Self::end`].
     pub fn join(&self, key: &Key) -> (Arc<Flight>, bool) {
         let mut all = self.0.lock();
         if let Some(flight) = all.get(key) {

@@ -19,7 +19,6 @@ impl Kind {
     }
 }
 
-/// A SHA-256 digest.
 pub type Digest = [u8; SHA256_OUTPUT_LEN];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

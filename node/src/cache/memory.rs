@@ -21,9 +21,9 @@ pub struct Memory<K = Key, V = Bytes> {
 
 struct Entries<K, V> {
     by_key: HashMap<K, Entry<V>>,
-    /// Keys by the number of their last use, the oldest first.
+    /// Keys by the value of `uses` at their last use, the oldest first.
     by_use: BTreeMap<u64, K>,
-    /// Counter of uses.
+    /// A logical clock, which each use of an entry advances.
     uses: u64,
     bytes: usize,
 }

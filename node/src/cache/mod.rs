@@ -26,11 +26,10 @@ pub use self::value::Value;
 use crate::config::Config;
 use crate::telemetry::Metrics;
 
-/// Limit of a value's size; larger ones are not cached.
+/// Maximum size of a cached value.
 pub const MAX_VALUE_BYTES: usize = 1 << 20;
 const EXPIRES_AFTER: Duration = Duration::from_secs(3600);
 
-/// A cache backend.
 trait Store: Send + Sync {
     /// Returns the value of a key. May block for a short time.
     fn get(&self, key: &Key) -> Result<Option<Bytes>, Unavailable>;
@@ -46,7 +45,6 @@ struct Unavailable;
 pub struct Cache {
     /// `None` if caching is disabled.
     store: Option<Box<dyn Store>>,
-    /// Whether nodes share the cache.
     is_shared: bool,
     flights: Flights,
     metrics: Arc<Metrics>,
@@ -54,26 +52,22 @@ pub struct Cache {
     pub sets: RepositorySets,
 }
 
-/// The result of a lookup.
 pub enum Lookup<'a, T> {
     Found(T),
-    /// There is no value: the caller must compute it.
     Missing(Computation<'a>),
 }
 
-/// A value that the caller must compute. Other threads may wait for it until it is shared or
-/// dropped.
+/// A value that the caller must compute. Other threads may wait until the caller shares the value
+/// or drops the computation.
 pub struct Computation<'a> {
     cache: &'a Cache,
     key: Key,
-    /// `None` if this thread has waited for another one in vain. No thread waits for its value
-    /// then.
+    /// `None` if this thread has already waited for another thread without getting a value. In that
+    /// case no thread waits for this computation.
     flight: Option<Arc<Flight>>,
 }
 
 impl Cache {
-    /// Opens the cache that is configured.
-    ///
     /// # Panics
     ///
     /// Outside of a Tokio runtime.
@@ -105,8 +99,8 @@ impl Cache {
         self.is_shared
     }
 
-    /// Looks up a value. If another thread is computing it, waits for that thread until `until` and
-    /// while `is_wanted` returns true. Blocks.
+    /// Looks up a value. If another thread is computing the value, blocks until that thread
+    /// finishes, `until` is reached, or `is_wanted` returns false.
     pub fn look_up<T: Value>(
         &self,
         key: Key,

@@ -43,7 +43,7 @@ pub struct Redis {
 struct Shared {
     /// URLs with credentials.
     servers: Vec<Url>,
-    /// File with the password, which replaces those in the URLs.
+    /// File with a password that replaces the passwords in the URLs.
     password: Option<PathBuf>,
     state: Mutex<ConnectionState>,
     writes: Arc<Semaphore>,
@@ -99,8 +99,8 @@ impl Store for Redis {
     fn get(&self, key: &Key) -> Result<Option<Bytes>, Unavailable> {
         let connection = self.shared.connection().ok_or(Unavailable)?;
         let mut command = cmd("GETRANGE");
-        // Values are at most [`MAX_VALUE_BYTES`] long; the range protects from larger ones that
-        // other programs have stored.
+        // Values are at most `MAX_VALUE_BYTES` long. Reading a range protects against larger values
+        // that other programs have stored.
         command.arg(key.name()).arg(0).arg(MAX_VALUE_BYTES);
         let asked = connection.ask::<Vec<u8>>(command, READ_DEADLINE);
         match self.runtime.block_on(asked) {
@@ -284,7 +284,7 @@ fn is_refusal(error: &RedisError) -> bool {
     error.code().is_some() && !error.is_cluster_error() && !error.is_unrecoverable_error()
 }
 
-/// Returns whether a problem must be logged again, and records the time.
+/// Returns whether a problem should be logged again, and if so, records the time.
 fn is_due(logged_at: &mut Option<Instant>) -> bool {
     let is_due = logged_at.is_none_or(|logged_at| logged_at.elapsed() >= LOG_INTERVAL);
     if is_due {

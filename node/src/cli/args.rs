@@ -367,7 +367,7 @@ pub enum RepoCommand {
     NotIndexed {
         /// Name, id or URL.
         repository: String,
-        /// List the changes whose lines `type:diff` cannot find instead, newest first.
+        /// List instead the changes whose lines `type:diff` cannot find, newest first.
         #[arg(long)]
         history: bool,
     },

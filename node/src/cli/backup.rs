@@ -44,7 +44,7 @@ fn format_time(at: SystemTime) -> String {
     time_of(OffsetDateTime::from(at))
 }
 
-/// Returns whether all backups are recent, and the last drill too if there was one.
+/// Returns whether all backups are recent, and also the last restore drill, if any.
 fn are_recent(LastBackups { backups, drill }: &LastBackups, now: SystemTime) -> bool {
     // A time in the future counts as recent, because clocks differ.
     let is_recent = |at: SystemTime, old| now.duration_since(at).unwrap_or_default() < old;

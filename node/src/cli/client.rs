@@ -19,7 +19,7 @@ use crate::api::access::{Credential, LoginSession};
 use crate::api::problem::{PROBLEM_TYPE, ProblemBody};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Only catches a server that hangs: the server enforces the deadlines of searches itself.
+/// This timeout only catches a server that hangs: the server enforces the deadlines of searches itself.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(600);
 /// Bytes of a response that are buffered in memory.
 const IN_MEMORY: usize = 8 << 20;
@@ -41,7 +41,7 @@ pub enum ClientError {
     Tls { server: String, reason: String, advice: &'static str },
     #[error("{}", .0.detail)]
     Problem(Box<ProblemBody>),
-    /// The response is not one of this API.
+    /// The response does not come from this API.
     #[error("{server} did not answer as an Aeterna server does ({detail}); check --server")]
     Unexpected { server: String, detail: String },
     #[error(transparent)]
@@ -57,7 +57,7 @@ pub struct Client {
     http: reqwest::Client,
     base: Url,
     token: Arc<Mutex<Option<Secret>>>,
-    /// The server's URL as typed, if the token is one that `aeterna login` has stored.
+    /// The server's URL as typed, if the token was stored by `aeterna login`.
     stored_for: Option<String>,
 }
 
@@ -190,7 +190,7 @@ impl Client {
         };
         let is_renewed = self.token().is_some_and(|known| !known.matches(&token));
         if is_renewed {
-            // Another command has renewed it in the meantime.
+            // Another command has renewed the credential in the meantime.
             self.set_token(&token);
             return true;
         }

@@ -173,12 +173,12 @@ fn left(remaining_ms: Option<u64>) -> String {
     remaining_ms.map_or_else(String::new, |left| format!(", {} s left", left.div_ceil(1_000)))
 }
 
-/// Unknown for a node that has not gossiped its disk size yet.
+/// Returns `-` for a node that has not gossiped its disk size yet.
 fn disk_free(node: &Node) -> String {
     if node.disk_total == 0 { "-".to_owned() } else { HumanBytes(node.disk_free).to_string() }
 }
 
-/// The age of a younger heartbeat is not printed.
+/// A heartbeat younger than this is printed as `ok`, without its age.
 const FRESH_MS: u64 = 2_000;
 
 fn heartbeat(age_ms: u64) -> String {

@@ -34,7 +34,7 @@ Examples:
   aeterna cluster recover --config node.toml             recover; then start this node and the others"
 )]
 pub struct ClusterRecoverArgs {
-    /// Voter that is lost for ever; name each one that does not run.
+    /// Voter that is permanently lost; name every voter that is not running.
     #[arg(long, value_name = "NODE")]
     pub lost: Vec<String>,
     #[command(flatten)]

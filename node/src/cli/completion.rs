@@ -43,7 +43,7 @@ pub fn print_script(shell: Shell) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// Answers a completion request. Returns false if this call is not one.
+/// Answers a completion request. Returns false if the program was not called for completion.
 pub fn answer() -> bool {
     let folder = std::env::current_dir().ok();
     let program = CompleteEnv::with_factory(|| with_names(Cli::command())).var(VARIABLE);
@@ -86,7 +86,7 @@ fn candidates(typed: &str, names: Vec<String>) -> Vec<CompletionCandidate> {
     names.into_iter().filter(fits).map(CompletionCandidate::new).collect()
 }
 
-/// Returns the names in a list of the API; none if the server does not answer in time.
+/// Fetches the names from a list endpoint of the API. The result is empty if the server does not answer in time.
 fn fetch_names(path: &[&str], query: &[(&str, &str)], list: &str) -> Vec<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let Ok(runtime) = runtime else { return Vec::new() };

@@ -63,8 +63,8 @@ pub struct AddForgeArgs {
     /// Skip repositories larger than this many MiB; 0 for any size.
     #[arg(long, value_name = "MIB")]
     pub max_size: Option<u64>,
-    /// Who finds its repositories: everyone whom the policies allow, or only those of them who may read them on
-    /// the forge. Default: policies.
+    /// Who may find its repositories: everyone whom the policies allow, or only those who may also read them on the
+    /// forge. Default: policies.
     #[arg(long, value_parser = ["policies", "forge"])]
     pub permissions: Option<String>,
     /// Wait until all repositories are added.

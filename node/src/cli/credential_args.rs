@@ -84,7 +84,7 @@ pub struct SecretArgs {
 
 #[derive(Debug, Args)]
 pub struct AddArgs {
-    /// Host, and folders if it is for some of its repositories only, such as git.example.com/acme.
+    /// Host, optionally with a path that limits it to some repositories, such as git.example.com/acme.
     pub prefix: String,
     #[command(flatten)]
     pub secret: SecretArgs,
@@ -113,7 +113,7 @@ pub struct AddArgs {
     /// File with the secret of the OAuth application.
     #[arg(long, value_name = "FILE", requires = "oauth")]
     pub client_secret_file: Option<PathBuf>,
-    /// Also send the credential over http://, where everyone on the way can read it.
+    /// Also send the credential over http://, where anyone on the network path can read it.
     #[arg(long)]
     pub allow_http: bool,
 }

@@ -26,10 +26,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SHOW_EVERY: Duration = Duration::from_secs(1);
 /// Time limit for a graceful shutdown, after which nodes are killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
-/// Below the ephemeral ports (from 32,768 on Linux, from 49,152 by RFC 6335), so that no other socket gets a node's
-/// port while the node starts or restarts.
+/// This range is below the ephemeral ports (from 32,768 on Linux, from 49,152 by RFC 6335), so that no other socket
+/// gets a node's port while the node starts or restarts.
 const GOSSIP_PORTS: Range<u16> = 20_000..32_000;
-/// Distance between the first ports that two processes try.
+/// Distance between the first ports that two `cluster dev` processes try, so that they seldom compete for a port.
 const PORTS_OF_A_PROCESS: u32 = 64;
 
 #[derive(Serialize, Deserialize)]
@@ -105,7 +105,7 @@ fn key_file(folder: &Path) -> io::Result<PathBuf> {
     Ok(path)
 }
 
-/// A free UDP port. Every node must know all of them before the first one starts.
+/// A free UDP port for gossip. The ports of all nodes must be chosen before the first node starts.
 struct GossipPort {
     port: u16,
     /// The TCP port with the same number serves as a lock: another `cluster dev` that cannot bind it skips the UDP
@@ -145,7 +145,8 @@ impl Process {
         let name = format!("node-{number}");
         let data = folder.join(&name);
         fs::create_dir_all(&data).map_err(|error| in_folder(&data, &error))?;
-        // A file of the last run has outdated addresses; the node itself refuses a file of another program.
+        // The server file of the last run has outdated addresses. A file of another program is kept, and the node
+        // refuses to start.
         let facts = data.join(SERVER_FILE);
         if !is_other_server_file(&data) && facts.exists() {
             fs::remove_file(&facts).map_err(|error| in_folder(&data, &error))?;

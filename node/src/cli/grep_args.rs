@@ -1,4 +1,4 @@
-//! Options of `aeterna search` that ripgrep has, with the meaning that they have there.
+//! Options of `aeterna search` that have the same name and meaning as in ripgrep.
 
 use aeterna_index::query::{ParseOptions, as_phrase, in_slashes, quoted, with_whole_words};
 use clap::Args;
@@ -6,8 +6,8 @@ use clap::Args;
 use crate::http::search::AnyLanguage;
 use crate::web::query::{Narrowed, filter};
 
-/// Their heading in the help. Words that were exclusions before there were these options still are: see
-/// `query_words.rs`.
+/// Heading of these options in the help. `query_words.rs` uses the heading to tell them from excluded words such as
+/// `-type`.
 pub const HEADING: &str = "Options of ripgrep";
 
 /// Options that ripgrep has.
@@ -19,13 +19,13 @@ pub struct GrepArgs {
     /// Match whole words only.
     #[arg(short, long, help_heading = HEADING)]
     word_regexp: bool,
-    /// Take the query as one text, but for its qualifiers.
+    /// Search for the query as one literal text, except for its qualifiers.
     #[arg(short = 'F', long, help_heading = HEADING)]
     fixed_strings: bool,
     /// Search for a regular expression; with several, for any of them.
     #[arg(short = 'e', long, value_name = "PATTERN", allow_hyphen_values = true, help_heading = HEADING)]
     regexp: Vec<String>,
-    /// Search files whose path matches, or with `!` before the glob, the others; repeatable.
+    /// Search only files whose path matches the glob, or exclude them with `!` before the glob; repeatable.
     #[arg(short, long, value_name = "GLOB", allow_hyphen_values = true, help_heading = HEADING)]
     glob: Vec<String>,
     /// Search files in this language; with several, in any of them.
@@ -49,7 +49,7 @@ pub struct GrepArgs {
 }
 
 impl GrepArgs {
-    /// The query that these words and options ask for.
+    /// Builds the query from its words and these options.
     pub fn query(&self, words: &[String]) -> String {
         let mut query = words.join(" ");
         if self.fixed_strings {
@@ -81,10 +81,10 @@ fn any_of(mut terms: Vec<String>) -> String {
     }
 }
 
-/// A glob of `.gitignore`, as `-g` takes it: one with a slash begins at the repository's root, and one without
-/// wildcards is the whole name of a file or folder.
+/// Converts a glob of `-g`, which follows `.gitignore`, into a `path:` filter. A glob with a slash is anchored at the
+/// repository's root, and a glob without wildcards is the whole name of a file or folder.
 fn of_path(glob: &str) -> String {
-    // Quotes would make it plain text.
+    // White space would need quotes, and quotes would turn the glob into plain text.
     let glob = glob.replace(char::is_whitespace, "?");
     let name = glob.trim_end_matches('/');
     if name.starts_with("**") || name.starts_with('/') || !name.contains('/') {

@@ -106,7 +106,7 @@ impl Listing {
         Ok(())
     }
 
-    /// Ends the output, and reports what was left out.
+    /// Ends the output, and reports omitted results.
     pub fn end(self, query: &str, count: Count, has_more: bool) -> Result<(), CommandError> {
         self.printer.finish()?;
         self.cut.warn();

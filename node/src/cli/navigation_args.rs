@@ -12,7 +12,7 @@ use crate::api::navigation::PositionParameters;
   aeterna definitions owner/name:src/cart.rs:4:15
   aeterna references owner/name:src/cart.rs:4:total --rev release")]
 pub struct PositionArgs {
-    /// `owner/name:path:line:column`, or with a name in that line in place of the column.
+    /// `owner/name:path:line:column`; the column may be replaced by a name that occurs in that line.
     #[arg(value_parser = position)]
     pub position: PositionParameters,
     /// Branch, tag or commit. Default: the default branch.

@@ -65,7 +65,7 @@ pub struct Printer<W> {
     /// Whether escape sequences in results are neutralised, which is required on a terminal.
     safe: bool,
     printed: bool,
-    /// Hashes of paths that were printed alone: a file with several results has one line.
+    /// Hashes of the paths printed so far in `Form::Paths`, so that a file with several results is printed once.
     paths: HashSet<u64>,
     /// A file whose matches are being counted.
     counted: Option<(Vec<u8>, u64)>,
@@ -164,7 +164,8 @@ impl<W: Write> Printer<W> {
         Ok(self.out)
     }
 
-    /// `owner/name:path`, or the name of a repository. A commit that was found follows the name after `@`.
+    /// Returns `owner/name:path`, or only the name for a repository. Results from the history have `@COMMIT` after the
+    /// name.
     fn title(&self, result: &SearchResult) -> Vec<u8> {
         let path = bytes_of(&result.path, result.path_base64.as_deref());
         let mut title = result.repository.clone().into_bytes();
@@ -274,7 +275,7 @@ impl<W: Write> Printer<W> {
         Ok(())
     }
 
-    /// Columns count bytes from 1. Of a match over several lines, the first one is printed.
+    /// Columns count bytes from 1. For a match over several lines, only the first line is printed.
     fn vimgrep(&mut self, result: &SearchResult) -> io::Result<()> {
         let path = bytes_of(&result.path, result.path_base64.as_deref());
         let path = if self.safe { printable(&path).into_bytes() } else { one_line(&path) };
@@ -419,7 +420,7 @@ fn lines<'a>(chunk: &Chunk, content: &'a [u8]) -> Vec<Line<'a>> {
         for range in &chunk.ranges {
             let start = range.start.offset.saturating_sub(base) as usize;
             let end = range.end.offset.saturating_sub(base) as usize;
-            // An empty match, such as that of `^`, still makes its line a matched one.
+            // An empty match, such as that of `^`, still marks its line as matching.
             if start < line_end && (end > line_start || start >= line_start) {
                 let previous_end = matched.last().map_or(0, |(_, end)| *end);
                 let from = start
@@ -457,7 +458,7 @@ pub fn explain(out: &mut impl Write, explain: &Explain) -> io::Result<()> {
     let block = |text: &str| printable_lines(text).join("\n  ");
     writeln!(out, "query:\n  {}", block(&explain.tree))?;
     writeln!(out, "trigrams:\n  {}", block(&explain.plan))?;
-    // With access control, only the administrator gets the index's numbers.
+    // With access control, only the administrator gets the statistics of the index.
     if explain.segments > 0 {
         writeln!(out, "segments:      {}", explain.segments)?;
         writeln!(out, "candidates:    {}", explain.candidates)?;

@@ -20,7 +20,7 @@ pub enum Outcome {
     Failed(String),
 }
 
-/// `before` is the repository's `updatedAt` when the job was requested. Until that changes, the state is still that of
+/// `before` is the repository's `updatedAt` when the job was requested. Until `updatedAt` changes, the state belongs to
 /// an earlier job.
 pub fn outcome(repository: &Repository, before: Option<&str>) -> Outcome {
     let busy = repository.progress.is_some() || repository.queue_position.is_some();

@@ -1,7 +1,7 @@
-//! Words of a query on the command line: `aeterna search x -file:vendor` needs no quotes and no `--`.
+//! Separates the words of a query from flags, so that `aeterna search x -file:vendor` needs no quotes and no `--`.
 //!
-//! A word with one dash is a flag where `search` has it (`-l`, `-n 5`, `-C2`), and an unknown flag
-//! where it has one letter or comes before the query. Else it belongs to the query.
+//! A word with one dash is a flag if `search` has that flag (`-l`, `-n 5`, `-C2`). It is an unknown flag if it has one
+//! letter or comes before the query. Otherwise it belongs to the query.
 
 use std::ffi::OsString;
 
@@ -13,10 +13,10 @@ use super::args::Cli;
 use super::grep_args::HEADING;
 use super::search_args::QUESTIONS;
 
-/// The arguments of the program, with the words of a search's query behind `--`.
+/// Returns the program's arguments with the words of a search's query moved behind `--`.
 ///
 /// # Errors
-/// When a word has the name of a long flag, and could be meant as one.
+/// When a word with one dash has the name of a long flag, and is therefore ambiguous.
 pub fn separate(arguments: Vec<OsString>) -> Result<Vec<OsString>, clap::Error> {
     let named = |at: usize, name: &str| arguments.get(at).is_some_and(|word| word == name);
     let start = match (named(1, "search"), named(1, "code-search") && named(2, "search")) {
@@ -70,7 +70,6 @@ fn as_text(word: OsString) -> OsString {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    /// A word of the query.
     Word,
     Flag,
     /// A flag whose value is the next argument.

@@ -19,7 +19,7 @@ pub struct SetArgs {
     /// New name.
     #[arg(long, value_name = "OWNER/NAME")]
     name: Option<String>,
-    /// Glob of branches to index (`tags/…` for tags, `!…` to exclude), instead of those before; repeatable.
+    /// Glob of branches to index (`tags/…` for tags, `!…` to exclude), replacing the previous globs; repeatable.
     #[arg(long = "branch", value_name = "GLOB")]
     branches: Vec<String>,
     /// Index the default branch alone.

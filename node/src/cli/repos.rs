@@ -46,8 +46,8 @@ pub fn absolute(typed: &str) -> String {
     if is_folder { resolved(typed) } else { existing_repository(typed) }
 }
 
-/// Like [`absolute`], for a repository that exists. A relative path must start with a dot, since `owner/name` looks
-/// like one.
+/// Like [`absolute`], for an argument that names an indexed repository. A relative path must start with a dot, since
+/// `owner/name` also looks like a relative path.
 fn existing_repository(typed: &str) -> String {
     let dotted = matches!(typed, "." | "..") || typed.starts_with("./") || typed.starts_with("../");
     if dotted { resolved(typed) } else { typed.to_owned() }
@@ -148,7 +148,7 @@ impl RepoCommands {
         let mut repository: Repository =
             self.client.json(self.client.request(Method::POST, &path)).await?;
         let mut follower = ProgressDisplay::new();
-        // Ends in another state when archiving fails or a restore is requested.
+        // The state also changes when archiving fails or a restore is requested.
         while wait && repository.state == "archiving" {
             follower.update(&repository);
             tokio::time::sleep(POLL_INTERVAL).await;

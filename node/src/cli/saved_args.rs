@@ -77,7 +77,7 @@ pub enum CommonCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Show one.
+    /// Show a set or saved search.
     Show {
         /// `NAME` or `@OWNER/NAME`.
         name: String,
@@ -85,16 +85,16 @@ pub enum CommonCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Delete one of your own.
+    /// Delete a set or saved search of your own.
     Delete {
-        /// Its name.
+        /// Name of the set or saved search.
         name: String,
     },
 }
 
 #[derive(Debug, Args)]
 pub struct DetailArgs {
-    /// A line that describes it.
+    /// One-line description.
     #[arg(long, value_name = "TEXT")]
     pub description: Option<String>,
     /// Share it with this person; can be repeated.

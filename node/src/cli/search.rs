@@ -60,8 +60,8 @@ fn narrowed(saved: String, more: &str) -> String {
     restricted_to(&saved, restricted_to(more, "", &options).trim(), &options)
 }
 
-/// Applies the smaller of `--limit` and the query's `count:` to both. The query must change too,
-/// because the server prefers `count:` to the page size.
+/// Limits the search to the smaller of `--limit` and the query's `count:`. Returns the limit and a query with that
+/// count, because the server prefers `count:` to the page size.
 fn limited(query: String, limit: Option<u64>) -> (String, Option<u64>) {
     let options = ParseOptions::new(&AnyLanguage);
     let (Some(limit), Ok(parsed)) = (limit, parse_query(&query, &options)) else {
@@ -106,7 +106,8 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Returns whether related results follow the matches: only where a person reads whole lines.
+    /// Returns whether related results are printed after the matches, which is only the case when a person reads whole
+    /// lines.
     fn shows_related(&self) -> bool {
         let args = self.args;
         let has_other_form = args.json
@@ -119,7 +120,6 @@ impl Search<'_> {
         !args.exact && !has_other_form && io::stdout().is_terminal()
     }
 
-    /// Requests a page.
     async fn ask(
         &self,
         query: &str,
@@ -148,7 +148,7 @@ impl Search<'_> {
             out.flush()?;
             return Ok(ended(has_results, is_cut));
         }
-        // The first page counts all of them.
+        // The counts on the first page cover the results of all pages.
         let mut rest = found.rest.clone();
         out.write_all(START)?;
         let mut is_first = true;
@@ -178,7 +178,7 @@ impl Search<'_> {
         let mut listing = Listing::new(args, limit);
         let mut cursor = args.cursor.clone();
         let wants_all = wants_all(typed, limit);
-        // A script gets every line with one of the words.
+        // Phrase matches are preferred only for a person; a script gets every line with one of the words.
         let is_read = listing.is_for_people() && cursor.is_none() && !is_about;
         let (mut query, apart) = match is_read {
             true => self.together(typed).await?,
@@ -230,8 +230,8 @@ impl Search<'_> {
         }
     }
 
-    /// If the words occur as one phrase, returns the query for the phrase and the one for the words
-    /// apart. Otherwise returns the query unchanged.
+    /// If the words of the query occur as a phrase, returns the query for the phrase and the query for the separate
+    /// words. Otherwise returns the query unchanged.
     async fn together(&self, query: &str) -> Result<(String, Option<String>), CommandError> {
         if let Some(Together { phrase, apart }) = engine::together(query)
             && self.ask(&phrase, Some(1), None).await?.results > 0
@@ -242,7 +242,8 @@ impl Search<'_> {
     }
 }
 
-/// Posts a search. A server of an earlier release refuses `mode`, and is exact without it.
+/// Posts a search. A server of an earlier release refuses the field `mode`, so the search is repeated without it; such
+/// a server always searches exactly.
 async fn post(client: &Client, mut body: SearchParameters) -> Result<SpooledTempFile, ClientError> {
     const PATH: [&str; 3] = ["api", "v1", "search"];
     match client.post_for_file(&PATH, &body).await {
@@ -355,7 +356,7 @@ pub fn skipped_line(skipped: &Skipped) -> String {
     printable(line.as_bytes())
 }
 
-/// Says how many issues, pull requests, wiki pages and accounts a search of code would find, if any. If no code
+/// Prints how many issues, pull requests, wiki pages and accounts match the query of a code search, if any. If no code
 /// was found, also counts the changes that added or removed the text.
 async fn others(client: &Client, query: &str, is_empty: bool) {
     if engine::about(query) != About::Code || engine::history_kind(query).is_some() {

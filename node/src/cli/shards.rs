@@ -1,4 +1,4 @@
-//! `aeterna code-search shard` and `node`.
+//! `aeterna shard` and `aeterna node`.
 
 use std::io::{self, Write};
 

@@ -75,7 +75,7 @@ fn parse<T: DeserializeOwned>(
     }
 }
 
-/// A visitor that passes each result of an answer to a function, until that returns false.
+/// A visitor that passes each result of an answer to a function, until the function returns false.
 struct Members<'a, T>(&'a mut dyn FnMut(T) -> bool);
 
 impl<'de, T: Deserialize<'de>> DeserializeSeed<'de> for Members<'_, T> {

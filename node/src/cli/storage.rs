@@ -1,4 +1,4 @@
-//! `aeterna code-search storage`.
+//! `aeterna storage`.
 
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Arguments of `usage`, and those that name one repository.
+//! Arguments of `usage`, and the arguments that name a repository.
 
 use clap::Args;
 
@@ -39,7 +39,7 @@ pub enum UsageBy {
 pub struct NamedArgs {
     /// Name, id or URL.
     repository: Option<String>,
-    /// Id.
+    /// Id of the repository.
     #[arg(long, value_name = "ID")]
     id: Option<String>,
 }

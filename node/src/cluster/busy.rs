@@ -1,5 +1,5 @@
-//! Nodes that have refused a search because of overload. They get no further searches until the
-//! time that they named.
+//! Nodes that have refused a search because of overload. Such a node gets no further searches until
+//! its retry delay has passed.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};

@@ -47,7 +47,8 @@ fn count(before: &ShardMap, now: &ShardMap, metrics: &ClusterMetrics) {
         let Some(was) = before.shard(number) else { continue };
         let changes = match is_same_group {
             true => shard.epoch.0.saturating_sub(was.epoch.0),
-            // A recovered Raft group skips epochs, so their difference says nothing.
+            // A recovered Raft group skips epochs, so the difference of the epochs is not the
+            // number of changes.
             false => u64::from(shard.epoch != was.epoch),
         };
         metrics.owners_changed(changes);

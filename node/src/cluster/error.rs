@@ -23,7 +23,6 @@ pub enum OperationError {
         "no other node could take what {0} owns; start another one, or stop this one without draining it"
     )]
     NobodyTakesOver(NodeName),
-    /// A live node would join again at once.
     #[error("{0} is alive and would join again; stop it first")]
     NodeAlive(NodeName),
     #[error("{0}")]

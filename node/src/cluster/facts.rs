@@ -22,8 +22,8 @@ pub fn disk(folder: &Path) -> DiskSpace {
     })
 }
 
-/// Returns the load average of the last minute, in thousandths of the processors; 0 if the system
-/// does not report it.
+/// Returns the one-minute load average per processor, in thousandths; 0 if the system does not
+/// report it.
 pub fn load_permille() -> u32 {
     let text = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
     let load: f64 = text.split(' ').next().and_then(|load| load.parse().ok()).unwrap_or(0.0);
@@ -31,7 +31,7 @@ pub fn load_permille() -> u32 {
     (load * 1000.0 / processors as f64) as u32
 }
 
-/// Milliseconds without an answer of a majority after which a leader cannot decide anything.
+/// A leader has lost its quorum after this many milliseconds without an answer from a majority.
 const QUORUM_LOST: u64 = 5_000;
 
 /// Returns whether a node leads and a majority follows it.
@@ -53,8 +53,8 @@ impl Cluster {
         let sizes = copies.map(|held| (ShardId(held.shard), held.bytes));
         let disk = disk(&self.data);
         Facts {
-            // A node that cannot fetch the map, such as for a wrong certificate, could not serve
-            // any shard that it gets.
+            // A node that cannot fetch the map, for example because of a wrong certificate, could
+            // not serve the shards assigned to it.
             ready: self.missing_map_reason().is_none(),
             draining: self.is_draining(),
             group: self.group_facts(),

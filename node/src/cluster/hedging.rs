@@ -2,20 +2,20 @@
 //! answer wins.
 //!
 //! A node is slow if it has sent no result for longer than nodes usually take, while most other
-//! nodes of the same search have: an expensive search is slow everywhere. Hedged calls are limited
-//! to a share of all calls.
+//! nodes of the same search have answered. The second condition excludes expensive searches, which
+//! are slow on every node. Hedged calls are limited to a share of all calls.
 
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
-/// Number of recent answers from which the bound is derived.
+/// Number of recent response times from which [`Hedging::bound`] is derived.
 const RECENT: usize = 256;
 /// The bound is this multiple of the usual response time.
 const BOUND_FACTOR: u32 = 3;
 /// The usual response time is this percentile of recent answers, in thousandths.
 const USUAL_PER_MILLE: usize = 950;
-/// Hedged calls that may follow one another after a time without any.
+/// Maximum budget: the number of hedged calls that are allowed in a burst.
 const BURST: f64 = 10.0;
 
 /// Recent response times, and the budget of hedged calls.
@@ -73,7 +73,7 @@ impl Hedging {
         Some((*usual * BOUND_FACTOR).max(self.least))
     }
 
-    /// Charges `calls` to the budget. Returns whether it allowed them.
+    /// Charges `calls` to the budget. Returns false if the budget is too small.
     pub fn take(&self, calls: usize) -> bool {
         let mut known = self.known.lock();
         let is_allowed = known.allowed >= calls as f64;

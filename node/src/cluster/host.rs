@@ -23,8 +23,8 @@ impl Host {
 
 fn host_error(shard: ShardId, epoch: Epoch, error: &ManagerError) -> HostError {
     match error.is_fenced() {
-        // A later epoch exists. Only the next shard map has its number, so this assumes the
-        // following one.
+        // A later epoch exists, but its number is unknown until the next shard map arrives. Assume
+        // the next epoch.
         true => HostError::Fenced { shard, by: epoch.next() },
         false => HostError::Failed(error.to_string()),
     }

@@ -1,4 +1,4 @@
-//! Starts the node's cluster parts, keeps them running, and shuts them down.
+//! Starts the cluster components of this node, keeps them running, and shuts them down.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -230,13 +230,13 @@ impl Cluster {
     }
 
     /// Runs the background tasks of the membership until the node has drained. Stops the node when
-    /// an essential part fails, or when another node has taken its name.
+    /// an essential component fails, or when another node has taken its name.
     pub fn run(self: &Arc<Self>, stop: Stop) {
         let (cluster, other) = (Arc::clone(self), stop.clone());
         let running = tokio::spawn(async move {
             tokio::select! {
                 reason = cluster.wait_for_failure() => {
-                    // Failures of parts during a shutdown are expected.
+                    // Components are expected to fail during a shutdown.
                     if !stop.asked.is_cancelled() {
                         tracing::error!(node = %cluster.name, "{reason}; the node stops");
                         stop.fail(reason);
@@ -247,7 +247,8 @@ impl Cluster {
                         node = %cluster.name,
                         "another node with this name has started later; the node stops"
                     );
-                    // This is no failure: a restart would stop the other node in turn.
+                    // Exit without an error: a restart of this node would stop the other node in
+                    // turn.
                     stop.begin();
                 }
                 () = cluster.publish_facts() => {}

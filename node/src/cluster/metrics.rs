@@ -100,7 +100,8 @@ pub struct ClusterMetrics {
     refused_calls: Family<ReasonLabels, Gauge>,
 }
 
-/// Without buckets, as each node has one histogram for each other node.
+/// Creates a histogram without buckets. Each node has one such histogram per peer, so buckets would
+/// make too many time series.
 fn sum_and_count() -> Histogram {
     Histogram::new([])
 }
@@ -174,7 +175,7 @@ pub struct ClusterGauges {
     /// Highest phi among live nodes: the failure detector's suspicion that a node is dead.
     pub highest_phi: f64,
     pub has_leader: bool,
-    /// Live nodes that do not answer calls of this one.
+    /// Live nodes that do not answer this node's calls.
     pub unreachable: u64,
     pub moves: u64,
     pub mirrors: RestoredMirrors,
@@ -186,12 +187,12 @@ pub struct ClusterGauges {
     pub map_version: u64,
     /// Shards with commits that are not in cold storage yet.
     pub not_uploaded: u64,
-    /// Longest time that one of these commits has waited.
+    /// Longest time that a commit has waited for its upload.
     pub oldest_upload: Duration,
     pub cold: ColdCounts,
     /// Copies of other nodes' shards on this node.
     pub replicas: u64,
-    /// Longest time since one of these copies was known to be up to date.
+    /// Longest time since any of the copies was known to be up to date.
     pub oldest_replica: Duration,
     pub refused_packets: Vec<(String, u64)>,
     pub refused_calls: Vec<(String, u64)>,
@@ -454,7 +455,7 @@ impl ClusterMetrics {
         self.hedges.get_or_create(&OutcomeLabels { outcome }).inc();
     }
 
-    /// Counts a node that had to send more of a page than its first share.
+    /// Counts a request for more results to a node that has sent its initial share of the page.
     pub fn resumed(&self) {
         self.resumed.inc();
     }

@@ -1,4 +1,4 @@
-//! This node's membership in a cluster: starts the parts, connects them and shuts them down.
+//! This node's membership in a cluster: starts the components, connects them and shuts them down.
 //!
 //! A Raft group (`consensus`) agrees on the owner of each shard, gossip (`membership`) detects
 //! which nodes are alive, and the supervisor opens and closes shards on this node accordingly.
@@ -67,8 +67,8 @@ const GOSSIP_EVERY: Duration = Duration::from_millis(500);
 /// Gossip with a single node is enough to learn of all others. When the nodes of a cluster start
 /// one after another, each one waits this long.
 const GOSSIP_WAIT: Duration = Duration::from_secs(2);
-/// How long a missing shard map counts as normal after the start: nodes that create a cluster
-/// together have none at first.
+/// How long a missing shard map counts as normal after the start. The nodes of a new cluster have
+/// no map at first.
 const MAP_GRACE: Duration = Duration::from_secs(5);
 /// How long the first shard map may take before the log explains possible causes.
 const MAP_WARNING_AFTER: Duration = Duration::from_secs(15);
@@ -77,13 +77,14 @@ const GOSSIP_GRACE: Duration = Duration::from_secs(600);
 /// How long adding a repository waits for a shard that is served.
 const FIRST_SHARD: Duration = Duration::from_secs(15);
 const FIRST_SHARD_PAUSE: Duration = Duration::from_millis(100);
-/// Random ids to try for a new repository until one belongs to a shard that is served.
+/// Maximum number of random ids that are tried for a new repository, in search of an id whose shard
+/// is served.
 const ID_TRIES: usize = 64;
 /// If the shard map was not checked for this long, the process was paused or is overloaded.
 const MAX_MAP_CHECK_AGE: Duration = Duration::from_secs(2);
 /// Time limit for fetching a newer shard map.
 pub const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
-/// Metadata key of a refusal, with the version of the refusing node's shard map.
+/// gRPC metadata key under which a node that refuses a call sends the version of its shard map.
 const MAP_VERSION: &str = "aeterna-map-version";
 
 /// The cluster's identity and connections, as needed to open the node's repositories.
@@ -97,8 +98,8 @@ pub struct Opening {
     pub cold: Arc<ColdStorage>,
 }
 
-/// Returns an id for a new repository whose shard this node serves, or `None` if it serves none.
-/// Without a cluster, any id will do.
+/// Returns an id for a new repository whose shard this node serves, or `None` if this node serves
+/// no shard. Without a cluster, any id will do.
 pub fn local_repository_id(cluster: Option<&Cluster>) -> Option<RepositoryId> {
     let mut ids = std::iter::repeat_with(|| RepositoryId(Uuid::now_v7())).take(ID_TRIES);
     match cluster {
@@ -108,8 +109,9 @@ pub fn local_repository_id(cluster: Option<&Cluster>) -> Option<RepositoryId> {
 }
 
 impl Opening {
-    /// Determines the cluster's identity and binds the address for calls of other nodes. A disk
-    /// without this identity waits for cold storage, which `starting` reports.
+    /// Determines the cluster's identity and binds the address for calls of other nodes. If the
+    /// identity is not on the disk, this waits for cold storage, and reports the wait to
+    /// `starting`.
     pub async fn start(config: &Config, starting: &Starting) -> Result<Self, StartError> {
         let name = start::name(config)?;
         recover::recover_if_requested(config).await.map_err(StartError::recover)?;
@@ -190,7 +192,7 @@ pub enum Location {
         address: String,
         shard: proto::ShardAt,
     },
-    /// No node serves it now, for this reason.
+    /// No node serves the repository now. The text gives the reason.
     Nowhere(String),
 }
 
@@ -263,9 +265,9 @@ impl Cluster {
         }
     }
 
-    /// Returns whether this node has had a complete routing table since its start: before that, its
-    /// searches would miss shards of other nodes. Gives up after [`GOSSIP_WAIT`], as nodes that
-    /// have not gossiped by then are not running.
+    /// Returns whether this node has had a complete routing table since its start. Before that, its
+    /// searches would miss shards of other nodes. Returns true after [`GOSSIP_WAIT`] in any case,
+    /// as nodes that have not gossiped by then are not running.
     pub fn has_complete_routing(&self) -> bool {
         if self.knows_whom_to_ask.load(Ordering::Acquire) {
             return true;
@@ -300,7 +302,7 @@ impl Cluster {
     }
 
     /// Returns why this node has never had a shard map, without which it cannot answer anything;
-    /// `None` if it has one.
+    /// `None` if it has a map.
     pub fn missing_map_reason(&self) -> Option<String> {
         let ClusterClaim { cluster, founder_name, made_at, .. } = &self.claim;
         // The founder of the Raft group has an empty map until it is a member of the group.
@@ -332,8 +334,8 @@ impl Cluster {
         }
     }
 
-    /// Returns the nodes known to gossip. The watch channel must not stay borrowed: a second borrow
-    /// would wait for the sender, which waits for the first.
+    /// Returns the nodes that gossip has discovered. The watch channel must not stay borrowed: a
+    /// second borrow would wait for the sender, which waits for the first borrow.
     fn peers(&self) -> Arc<BTreeMap<NodeName, Peer>> {
         let peers = self.membership.peers();
         Arc::clone(&peers.borrow())
@@ -372,8 +374,8 @@ impl Cluster {
         }
     }
 
-    /// Returns an id for a new repository whose shard is served. A new cluster serves none in its
-    /// first seconds, so this waits up to [`FIRST_SHARD`].
+    /// Returns an id for a new repository whose shard is served. A new cluster serves no shard in
+    /// its first seconds, so this waits up to [`FIRST_SHARD`].
     pub async fn location_for_new(&self) -> (RepositoryId, Location) {
         let until = Instant::now() + FIRST_SHARD;
         loop {
@@ -385,7 +387,7 @@ impl Cluster {
         }
     }
 
-    /// Tries ids once, without waiting; also returns whether the shard is served.
+    /// Chooses an id without waiting. The flag says whether the id's shard is served.
     fn try_place(&self) -> (RepositoryId, Location, bool) {
         let mut tries = ID_TRIES;
         loop {

@@ -1,5 +1,5 @@
-//! Changes of the shard map that operators request. The Raft leader decides on them like on any
-//! other command.
+//! Changes of the shard map that operators request. The Raft leader decides on them as on any other
+//! command.
 
 use std::time::Duration;
 
@@ -37,12 +37,12 @@ impl Cluster {
         self.shard(shard)
     }
 
-    /// Moves shards away from nodes that hold too much; with `dry_run`, only returns the plan.
+    /// Moves shards away from overloaded nodes; with `dry_run`, only returns the plan.
     ///
     /// # Errors
     ///
-    /// When there is no leader, or some shards are not served: their sizes are unknown, and
-    /// restoring them comes first.
+    /// When there is no leader, or some shards are not served. The sizes of such shards are
+    /// unknown, and restoring them has priority.
     pub async fn rebalance(&self, dry_run: bool) -> Result<Rebalance, OperationError> {
         let before = self.shards().shards;
         let is_served = |shard: &&Shard| matches!(shard.state.as_str(), "serving" | "suspected");

@@ -1,10 +1,10 @@
-//! Recovery of the Raft group after the majority of its voters was lost for good. It runs on a node
-//! that is stopped.
+//! Recovery of the Raft group after the majority of its voters was lost for good. It runs on a
+//! stopped node.
 //!
 //! The new group starts with the newest shard map available, from this disk's log or from a running
-//! node; without one, no shard has an owner. Cold storage records which node recovers the group, so
-//! that two survivors cannot both do it. Cold storage and the catalog provide the lowest safe
-//! epochs.
+//! node. If there is no map, no shard has an owner. Cold storage records which node recovers the
+//! group, so that two survivors cannot both recover it. Cold storage and the catalog provide the
+//! lowest safe epochs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
@@ -35,7 +35,8 @@ use crate::files::write_durably;
 const GOSSIP_TIME: Duration = Duration::from_secs(4);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Connections and retained events of the catalog, which is only read here.
+/// Limits on connections and retained events for opening the catalog. They are minimal, as this
+/// module only reads.
 const CATALOG: (u32, u32) = (1, 1);
 
 /// Reasons not to recover the group.
@@ -47,7 +48,6 @@ pub enum RecoverError {
     Alone,
     #[error("this cold storage has no cluster yet: start the nodes, and the first one creates it")]
     NoCluster,
-    /// The old group has a leader.
     #[error(
         "{leader} leads and the voters agree on changes: there is nothing to recover; start this node as usual"
     )]
@@ -62,7 +62,6 @@ pub enum RecoverError {
     )]
     Done {
         by: String,
-        /// Number of the recovery.
         number: u32,
     },
     #[error("the catalog, which has the epochs of shards: {0}")]
@@ -205,7 +204,6 @@ impl PreparedRecovery {
     }
 }
 
-/// The findings of [`PreparedRecovery::inspect`].
 struct Findings {
     remains: Option<DiskContents>,
     node: RaftNode,
@@ -265,7 +263,7 @@ async fn epochs(
 struct NodeResponse {
     raft_id: RaftId,
     map: Option<ShardMap>,
-    /// Whether it leads and a majority follows it.
+    /// Whether the node is a leader that a majority follows.
     leads: bool,
 }
 
@@ -367,8 +365,8 @@ impl RunningNodes {
     }
 }
 
-/// Requests a node's map, and finds out whether it leads. For that, it proposes a command that
-/// changes nothing: a leader answers it only after a majority has agreed.
+/// Requests a node's map, and finds out whether the node leads. The test is a command that changes
+/// nothing: a leader answers it only after a majority has agreed.
 async fn query_node(peers: &Arc<Peers>, node: &RaftNode, raft_id: RaftId) -> Option<NodeResponse> {
     let map = match peers.pull_map(node, 0, ANSWER_TIMEOUT).await {
         Ok(map) => map,
@@ -426,8 +424,8 @@ impl RecoverRefusal {
 }
 
 impl Cluster {
-    /// Checks that exactly these voters are lost, and that the others are no majority. Returns the
-    /// others.
+    /// Checks that exactly these voters are lost, and that the remaining voters are not a majority.
+    /// Returns the remaining voters.
     pub async fn check_lost(&self, lost: &[String]) -> Result<Vec<String>, RecoverRefusal> {
         let status = self.consensus.status();
         if let Some(leader) = self.leader_name() {
@@ -490,7 +488,7 @@ pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         Err(source) => return Err(StartError::File { path, source }.into()),
     };
-    // Without the names, a lost voter that is back would go unnoticed.
+    // Without the names of the lost voters, the return of such a voter would go unnoticed.
     let lost: Vec<String> = match serde_json::from_slice(&text) {
         Ok(lost) => lost,
         Err(error) => {

@@ -1,5 +1,5 @@
-//! Protection of an empty cold storage. If the database already belongs to a cluster, its cold
-//! storage was lost; a new cluster must not claim it, as that would prevent restoring the backup.
+//! Keeps a new cluster from claiming an empty cold storage if the database already belongs to a
+//! cluster. In that case cold storage was lost, and a new claim would prevent restoring its backup.
 
 use aeterna_cluster::name::NodeName;
 use aeterna_repo::catalog::{Catalog, CatalogError};
@@ -11,12 +11,13 @@ use super::start::{RETRY, StartError, same_shards};
 use crate::config::Config;
 use crate::starting::Starting;
 
-/// Connections and retained events of the catalog, which is only read here.
+/// Limits on connections and retained events for opening the catalog. They are minimal, as this
+/// module only reads.
 const CATALOG: (u32, u32) = (1, 1);
 
-/// Waits until a node may claim cold storage, or another one has. If the database names a cluster
-/// and cold storage is empty, its backup must be restored first. Also waits for cold storage and
-/// the database to answer.
+/// Waits until this node may claim cold storage, or another node has claimed it. If the database
+/// names a cluster and cold storage is empty, the backup of cold storage must be restored first.
+/// Also waits for cold storage and the database to answer.
 pub async fn wait_for_restore(
     cold: &ColdStorage,
     config: &Config,
@@ -52,8 +53,8 @@ pub async fn wait_for_restore(
     }
 }
 
-/// Returns the cluster whose data cold storage should have and lacks. `known` caches the answer of
-/// the database.
+/// Returns the cluster that the database names, if cold storage is empty. `known` caches the answer
+/// of the database.
 async fn missing_cluster(
     cold: &ColdStorage,
     config: &Config,

@@ -1,10 +1,9 @@
 //! A copy of the newest shard map on this node's disk, for a start at which no other node can
-//! provide one.
+//! provide a map.
 //!
-//! Nodes outside of the Raft group get the map only from others. When Kubernetes starts pods one
-//! after another, the others may not run yet. An old map does no harm: the node takes its former
-//! shards under their old epochs, which the catalog and cold storage refuse if there are later
-//! ones.
+//! Nodes outside of the Raft group get the map only from other nodes, which may not run yet when
+//! Kubernetes starts pods one after another. An old map does no harm: the node takes its former
+//! shards under their old epochs, which the catalog and cold storage refuse if later epochs exist.
 
 use std::io;
 use std::path::{Path, PathBuf};

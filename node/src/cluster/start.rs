@@ -43,12 +43,11 @@ pub enum StartError {
     File { path: PathBuf, source: io::Error },
     #[error("{path} has no cluster key: {reason}; make one with `openssl rand -hex 32`")]
     Key { path: PathBuf, reason: String },
-    /// Otherwise any host on the network could join.
+    /// Without a key, any host on the network could join.
     #[error(
         "{0} leaves this machine and needs a cluster key: set `cluster.key_file`, the same for every node"
     )]
     NoKey(std::net::SocketAddr),
-    /// The node could not advertise an address.
     #[error(
         "the node listens on all addresses and does not know which of them others reach: set POD_IP or `cluster.address`"
     )]
@@ -65,7 +64,6 @@ pub enum StartError {
         "this node's data is of cluster {disk}, cold storage is of {cold}: give it the cold storage of its cluster, or an empty data folder"
     )]
     OtherCluster { disk: Uuid, cold: Uuid },
-    /// The number of shards is fixed when the cluster is created.
     #[error(
         "the cluster has {has} shards, and that cannot change; set `cluster.shards` to it, not {wanted}"
     )]
@@ -201,7 +199,8 @@ impl SavedIdentity {
         self.recovery.as_ref().map_or(0, |recovery| recovery.number)
     }
 
-    /// Updates the last recovery from cold storage. If that does not answer, the saved one applies.
+    /// Reads the last recovery from cold storage. If cold storage does not answer, the recovery
+    /// saved on this disk applies.
     async fn learn_recovery(
         &mut self,
         cold: &ColdStorage,
@@ -301,14 +300,14 @@ pub async fn claim(
     same_shards(&known.claim, config)?;
     known.learn_recovery(cold, folder, token).await?;
     let incarnation = known.incarnation();
-    // After a recovery, the group already exists with its map; creating it again would begin with
-    // an empty one.
+    // After a recovery, the group already exists with its map; creating the group again would begin
+    // with an empty map.
     let is_founder = known.claim.founder == token && incarnation == 0;
     Ok(ClusterIdentity { claim: known.claim, incarnation, is_founder })
 }
 
 /// Returns the cluster that has claimed cold storage, if any. Fails if this disk belongs to another
-/// one.
+/// cluster.
 pub async fn known_cluster(
     folder: &Path,
     cold: &ColdStorage,
@@ -341,8 +340,8 @@ fn wanted_shards(config: &Config) -> u32 {
     u32::try_from(config.cluster_shards).unwrap_or(u32::MAX)
 }
 
-/// Refuses a store without conditional writes, on which two nodes could own the same shard. If it
-/// does not answer, the check is repeated before the first write.
+/// Refuses a store without conditional writes, on which two nodes could own the same shard. If the
+/// store does not answer, the check is repeated before the first write.
 async fn check_conditions(cold: &ColdStorage) -> Result<(), ColdError> {
     match cold.check_conditions().await {
         Err(error @ ColdError::Config { .. }) => Err(error),
@@ -374,7 +373,7 @@ async fn claim_with_retries(
 
 /// Returns the generation of this start: the time in milliseconds since 1970, but always greater
 /// than the last generation, even if the clock was set back. Otherwise other nodes would ignore
-/// this one as outdated.
+/// this node as outdated.
 pub fn generation(folder: &Path) -> Result<u64, StartError> {
     let path = folder.join(GENERATION_FILE);
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();

@@ -22,7 +22,7 @@ struct Counts {
     replicated: u32,
 }
 
-/// Consistent inputs of a status report.
+/// A consistent snapshot of the inputs of a status report.
 struct StatusInputs {
     map: std::sync::Arc<ShardMap>,
     peers: std::sync::Arc<BTreeMap<NodeName, Peer>>,
@@ -115,7 +115,7 @@ impl Cluster {
         }
     }
 
-    /// Returns voters whose node runs with a different disk from the one that votes.
+    /// Returns the voters whose node runs with a new disk, which has another Raft id.
     fn lost_voters(&self, status: &Status) -> Vec<String> {
         let peers = self.peers();
         let has_other_disk = |id: &RaftId, name: &NodeName| {

@@ -1,5 +1,5 @@
-//! Detects nodes that gossip but do not answer calls, such as after a certificate has expired.
-//! Searches lack their shards, which no other check would explain.
+//! Detects nodes that gossip but do not answer calls, for example after a certificate has expired.
+//! Searches miss the shards of such nodes, and no other check would explain why.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -147,14 +147,14 @@ fn load_from(
     Ok(loaded)
 }
 
-/// If only the first interval is set, it applies to quiet repositories too.
+/// If only `SYNC_INTERVAL` is set, its value is also the default of `QUIET_INTERVAL`.
 const SYNC_INTERVAL: &str = "indexing.sync_interval_seconds";
 const QUIET_INTERVAL: &str = "indexing.quiet_sync_interval_seconds";
-/// By default, a forge's permissions stay valid for several intervals in which it does not answer.
+/// If only `FORGE_INTERVAL` is set, `FORGE_PERMISSIONS` defaults to `INTERVALS_OF_PERMISSIONS` such intervals.
 const FORGE_INTERVAL: &str = "forges.interval_seconds";
 const FORGE_PERMISSIONS: &str = "forges.permissions_seconds";
 const INTERVALS_OF_PERMISSIONS: u64 = 6;
-/// Its default depends on the provider of cold storage.
+/// The default of this setting depends on the provider of cold storage.
 const IDLE_DAYS: &str = "archive.idle_days";
 /// Settings whose defaults depend on who can reach the server.
 const LOCAL_PATHS: &str = "git.allow_local_paths";
@@ -190,7 +190,7 @@ impl Loaded {
                 .to_str()
                 .ok_or_else(|| bad_value(&place, key, "expected UTF-8 text".to_owned()))?;
             match self.set(key, text, &place, Source::Environment(key.env)) {
-                // Other programs read these variables too, so a value that this one cannot use must not stop it.
+                // Other programs read these variables too, so an unusable value must not stop this program.
                 Err(error) if key.env.starts_with("OTEL_") => {
                     self.warnings.push(format!("{error}; it is ignored"));
                 }
@@ -218,8 +218,8 @@ impl Loaded {
         Ok(())
     }
 
-    /// Makes listeners without an explicit address use the advertised one. If that is IPv6, a listener on all addresses
-    /// accepts both IP versions.
+    /// Makes listeners without an explicit address use the advertised address. If that is an IPv6 address, a listener
+    /// on all addresses accepts both IP versions.
     fn listen_at_advertised_address(&mut self) {
         let Some(address) = self.config.pod_ip.0 else { return };
         let Config { listen, operations_listen, cluster_listen, cluster_gossip, .. } =

@@ -43,7 +43,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ("Cold storage", &["cold_storage", "archive"]),
 ];
 
-/// Settings whose default depends on the user or on other settings. Their descriptions state it.
+/// Settings whose default depends on the user or on other settings. Their descriptions state the default.
 const DERIVED: &[&str] =
     &["data", "base_path", "database_url", "cold_storage.path", "archive.idle_days"];
 

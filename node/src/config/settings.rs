@@ -137,13 +137,13 @@ settings! {
     heartbeat_timeout_seconds: u64 = Rules::default().heartbeat_timeout.as_secs(), "cluster.heartbeat_timeout_seconds", "AETERNA_CLUSTER_HEARTBEAT_TIMEOUT_SECONDS", Some((2, 3600));
     /// Disk usage, in percent, above which a node receives no more shards.
     disk_high_percent: u64 = 90, "cluster.disk_high_percent", "AETERNA_CLUSTER_DISK_HIGH_PERCENT", Some((1, 100));
-    /// Interval, in milliseconds, at which a replica checks for new uploads of its shard's owner. Idle shards
-    /// are checked less often, down to every fifth time.
+    /// Interval, in milliseconds, at which a replica checks for new uploads of its shard's owner. Idle shards are
+    /// checked up to five times less often.
     follow_every_ms: u64 = aeterna_repo::defaults::FOLLOW_EVERY_MS, "cluster.follow_every_ms", "AETERNA_CLUSTER_FOLLOW_EVERY_MS", Some((100, 60_000));
     /// Size, in bytes, of the contents of one index part. A larger repository, counted over all its indexed
     /// revisions, is split into parts on several nodes and searched as one.
     part_bytes: u64 = aeterna_repo::defaults::PART_BYTES, "cluster.part_bytes", "AETERNA_CLUSTER_PART_BYTES", Some((1024, 1 << 50));
-    /// Milliseconds without a response after which a search continues without another node.
+    /// Milliseconds after which a search gives up on another node that does not respond.
     peer_timeout_ms: u64 = 2000, "cluster.peer_timeout_ms", "AETERNA_CLUSTER_PEER_TIMEOUT_MS", Some((100, 600_000));
     /// Milliseconds without results after which a search may ask another holder of the same shards, if the node
     /// is also much slower than usual.
@@ -187,7 +187,7 @@ settings! {
     /// Number of days without use after which a repository is archived; 0 disables it. Default: 30, and 0 with
     /// `local` cold storage, where it would free little.
     archive_idle_days: u64 = 30, "archive.idle_days", "AETERNA_ARCHIVE_IDLE_DAYS", Some((0, 365));
-    /// The same for single tenants: `TENANT=DAYS` pairs separated by commas.
+    /// Overrides of `archive.idle_days` for single tenants: `TENANT=DAYS` pairs separated by commas.
     archive_tenants: TenantDays = TenantDays::default(), "archive.tenants", "AETERNA_ARCHIVE_TENANTS", None;
 
     /// File with the administrator token: one line of at least 32 characters, the same on every node. Turns
@@ -219,8 +219,8 @@ settings! {
     openid_client_secret_file: OptionalText = OptionalText::default(), "openid.client_secret_file", "AETERNA_OPENID_CLIENT_SECRET_FILE", None;
     /// Audience of the access tokens with which services sign in. Default: only ID tokens are accepted.
     openid_audience: OptionalText = OptionalText::default(), "openid.audience", "AETERNA_OPENID_AUDIENCE", None;
-    /// Scopes to request beside `openid`. Many providers need `offline_access` for sign-ins that last, and
-    /// `groups` for groups.
+    /// Scopes to request besides `openid`. Many providers need `offline_access` for refresh tokens, and `groups` for
+    /// groups.
     openid_scopes: String = "profile email offline_access".to_owned(), "openid.scopes", "AETERNA_OPENID_SCOPES", None;
     /// Claims with the caller's name, separated by commas; the first that a token has counts. `email` and
     /// `preferred_username` read better in policies, and are safe if people cannot change them.
@@ -305,15 +305,16 @@ settings! {
     /// URL of an OpenTelemetry collector, such as `http://localhost:4318`. Other variables of OpenTelemetry are honoured as
     /// well; see [observability.md](observability.md#traces). Default: no traces.
     traces_endpoint: OptionalUrl = OptionalUrl::default(), "traces.endpoint", "OTEL_EXPORTER_OTLP_ENDPOINT", None;
-    /// Share of traces that are sent, from 0 to 1. A request that continues a trace is sent if its caller sends its own
-    /// part.
+    /// Share of traces that are sent, from 0 to 1. A request that continues a trace follows the sampling decision of
+    /// its caller.
     traces_ratio: Ratio = Ratio(1.0), "traces.ratio", "AETERNA_TRACES_RATIO", None;
 
     /// Serve plain HTTP beyond loopback addresses, behind a proxy that speaks TLS with clients. Whoever can read
     /// the traffic between the proxy and this server can read tokens and code.
     behind_proxy: bool = false, "http.behind_proxy", "AETERNA_HTTP_BEHIND_PROXY", None;
-    /// Address of the server for browsers, such as `https://search.example.com` or `https://example.com/search`: the
-    /// identity provider sends them back there, and links have its path. Default: the host that the browser asks for.
+    /// Address of the server for browsers, such as `https://search.example.com` or `https://example.com/search`. The
+    /// identity provider redirects browsers to this address, and links begin with its path. Default: the host that the
+    /// browser asks for.
     public_url: OptionalText = OptionalText::default(), "http.public_url", "AETERNA_HTTP_PUBLIC_URL", None;
     /// PEM file of the API's certificate, followed by intermediate certificates. Enables TLS; a changed file is
     /// loaded without a restart.
@@ -347,8 +348,8 @@ settings! {
     /// Maximum number of results of a search with `count:all`.
     max_results: u64 = 100_000, "search.max_results", "AETERNA_SEARCH_MAX_RESULTS", Some((1, 10_000_000));
     /// Memory, in bytes, for results of all searches that are found and not sent yet, such as those of `count:all`
-    /// whose clients read slowly. A search has a quarter at most. Beyond it, searches find their results again when it
-    /// is their turn, and hold about 2 MiB each.
+    /// whose clients read slowly. One search gets at most a quarter. When the memory is used up, searches find their
+    /// results again as they are sent, and hold about 2 MiB each.
     held_bytes: u64 = 256 * MIB, "search.held_bytes", "AETERNA_SEARCH_HELD_BYTES", Some((0, 64 * GIB));
     /// Maximum length of a query, in bytes.
     max_query_bytes: u64 = 8 * KIB, "search.max_query_bytes", "AETERNA_SEARCH_MAX_QUERY_BYTES", Some((16, 8 * KIB));
@@ -356,8 +357,7 @@ settings! {
     max_context_lines: u64 = 100, "search.max_context_lines", "AETERNA_SEARCH_MAX_CONTEXT_LINES", Some((0, 10_000));
     /// Maximum number of concurrent searches; further ones wait.
     concurrent_searches: u64 = 64, "search.concurrent_searches", "AETERNA_SEARCH_CONCURRENT_SEARCHES", Some((1, 4096));
-    /// Maximum time, in seconds, that a search waits until fewer run; then it gets status 429. 0 refuses it at
-    /// once.
+    /// Maximum time, in seconds, that a search waits for a free slot before it gets status 429. 0 refuses it at once.
     search_queue_seconds: u64 = 10, "search.queue_seconds", "AETERNA_SEARCH_QUEUE_SECONDS", Some((0, 3600));
     /// Maximum number of concurrent partial searches on behalf of other nodes; further ones wait for a
     /// second, and are refused then.
@@ -384,7 +384,7 @@ settings! {
     max_revisions: u64 = MANAGER.max_revisions as u64, "indexing.max_revisions", "AETERNA_INDEXING_MAX_REVISIONS", Some((1, 1_000_000));
     /// Interval, in seconds, at which remotes are checked for new commits, which are then fetched; 0 disables it.
     sync_interval_seconds: u64 = 60, "indexing.sync_interval_seconds", "AETERNA_INDEXING_SYNC_INTERVAL_SECONDS", Some((0, 31_536_000));
-    /// Longest interval, in seconds, at which a remote is checked: one without new commits for long is checked less
+    /// Longest interval, in seconds, at which a remote is checked; remotes without recent commits are checked less
     /// often. Default: 3600, or `indexing.sync_interval_seconds` if only that is set.
     quiet_sync_interval_seconds: u64 = 3600, "indexing.quiet_sync_interval_seconds", "AETERNA_INDEXING_QUIET_SYNC_INTERVAL_SECONDS", Some((0, 31_536_000));
     /// Maximum number of commits per repository that are read for the author and date of each file's last
@@ -399,7 +399,7 @@ settings! {
 
     /// Forges to connect, as `[[connections]]` tables; see [forges.md](forges.md).
     connections: Connections = Connections::default(), "connections", "AETERNA_CONNECTIONS", None;
-    /// Interval, in seconds, at which connected forges are asked what has changed. Webhooks tell it at once.
+    /// Interval, in seconds, at which connected forges are polled for changes. Webhooks report changes at once.
     forge_interval_seconds: u64 = 300, "forges.interval_seconds", "AETERNA_FORGES_INTERVAL_SECONDS", Some((1, 604_800));
     /// Time, in seconds, for which permissions from a forge are valid after it last confirmed them; its private
     /// repositories are hidden after that. Default: 1800, or six times `forges.interval_seconds` if only that is set.
@@ -454,8 +454,8 @@ impl Config {
         }
     }
 
-    /// Returns the SQLite file of the data folder. Format 2 and earlier may have it at the path with its
-    /// percent escapes decoded: in `a b/` for the data folder `a%20b/`.
+    /// Returns the SQLite file of the data folder. In data folders of format 2 and earlier, the file may be at the
+    /// percent-decoded path: in `a b/` for the data folder `a%20b/`.
     fn catalog_file(&self) -> PathBuf {
         let file = self.data.join("catalog.db");
         let text = file.to_string_lossy();

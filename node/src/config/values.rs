@@ -15,7 +15,7 @@ pub trait Setting: Sized {
     /// Whether the value is written without quotes in the file.
     const BARE: bool = false;
 
-    /// The error describes what was expected.
+    /// Parses a value. The error describes the expected form.
     fn parse(text: &str, bounds: Bounds) -> Result<Self, String>;
 
     /// Formats the value so that [`Setting::parse`] reads it, with secrets masked.

@@ -7,10 +7,10 @@ use aeterna_index::Ticket;
 use aeterna_index::search::{FoundChange, Match};
 use aeterna_repo::catalog::alerts::AlertMatch;
 
-/// Characters that are shown before the first match of a line. Events keep only the beginning of a text.
+/// Number of characters kept before the first match of a line. Events truncate long lines, which
+/// could otherwise cut off the match.
 const LEADING_CHARS: usize = 150;
 
-/// A matching line.
 struct Line {
     number: u32,
     /// The text without surrounding white space, by which lines are compared.
@@ -18,7 +18,8 @@ struct Line {
     shown: String,
 }
 
-/// Returns a line from shortly before its first match, which has `offset` characters before it.
+/// Cuts off the start of a line, up to shortly before its first match. `offset` is the position of
+/// that match in characters.
 fn shown(line: &str, offset: usize) -> String {
     match offset.saturating_sub(LEADING_CHARS) {
         0 => line.trim().to_owned(),
@@ -58,15 +59,17 @@ impl<K: Eq + Hash> Unpaired<K> {
         Self(counts)
     }
 
-    /// Returns whether an old line with this key was left.
+    /// Pairs a new line with an old line of the same key. Returns false if no such old line is
+    /// left.
     fn take(&mut self, key: &K) -> bool {
         let count = self.0.get_mut(key).filter(|count| **count > 0);
         count.map(|count| *count -= 1).is_some()
     }
 }
 
-/// Returns the matching lines whose text did not match as often before, in any of the changed
-/// files. A file that matches without lines is new unless its path or its content matched before.
+/// Returns the new matches in code. A line is new if its text matches more often in the changed
+/// files than before the push. A file that matches without lines is new unless its path or its
+/// content matched before.
 pub(super) fn in_code(old: &[Match], new: &[Match]) -> Vec<AlertMatch> {
     let old_lines = old.iter().flat_map(|found| {
         lines(found).into_iter().map(|line| ((found.path.as_slice(), line.text), 1))

@@ -26,7 +26,7 @@ use crate::http::AppState;
 
 /// Number of repositories that are evaluated at once, so that a large push does not hold up others.
 const MAX_RUNNING: usize = 4;
-/// Interval at which the queue is read without a signal, and the first delay after a failure.
+/// Interval at which the queue is polled when no push is signalled. Also the first retry delay.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 
@@ -81,7 +81,7 @@ struct Scheduler {
     running: HashMap<task::Id, RepositoryId>,
     /// Time of the last failure of a repository, and the delay until its next attempt.
     failed: HashMap<RepositoryId, (Instant, Duration)>,
-    /// Shards whose pushes from nodes of earlier releases are queued.
+    /// Shards for which `queue_missed_pushes` has run under the current epoch.
     caught_up: Vec<Option<Fence>>,
     /// Whether the last reading of the queue failed. An outage is logged once.
     is_failing: bool,
@@ -154,8 +154,9 @@ async fn evaluate_all(
     Ok(())
 }
 
-/// A shard's new owner may have restored an index that is newer than its mirror. Only a fetch brings
-/// the missing commits, and the repository may not be due for one.
+/// Requests a fetch for a repository whose mirror lacks indexed commits. This happens when a
+/// shard's new owner has restored an index that is newer than the mirror, and the next regular
+/// fetch may be far off.
 async fn fetch_again(state: &AppState, id: RepositoryId) -> Result<(), ManagerError> {
     let Some(record) = state.manager.catalog().record(id).await? else { return Ok(()) };
     let repository = record.repository;

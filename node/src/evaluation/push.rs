@@ -1,7 +1,7 @@
 //! Evaluates the alerts of a tenant for one push.
 //!
-//! Filters and trigrams rule out most alerts. Only the others have their permissions checked and
-//! are searched.
+//! Filters and trigrams rule out most alerts. Permissions are checked and searches are run only for
+//! the remaining alerts.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -25,7 +25,8 @@ use super::query::{Queries, covers_revision, kind_of, names_set};
 use super::{EvaluationError, matches};
 use crate::http::AppState;
 
-/// Limits of one search. A search has less time once those of the push have taken `PUSH_TIME`.
+/// Limits of one search. Once the searches of a push have taken `PUSH_TIME` in total, each further
+/// search gets only `LATE_SEARCH_TIME`.
 const MAX_RESULTS: usize = 100_000;
 const SEARCH_TIME: Duration = Duration::from_secs(20);
 const LATE_SEARCH_TIME: Duration = Duration::from_millis(500);
@@ -101,7 +102,8 @@ impl Owners<'_> {
         Ok(owner.clone().ok())
     }
 
-    /// Replaces the names of sets in queries. An alert is paused if its owner has lost a set.
+    /// Replaces the names of sets in queries with their filters. An alert is paused if a set is not
+    /// available to its owner.
     async fn resolve_sets(&mut self, alerts: Vec<Alert>) -> Result<Vec<Alert>, EvaluationError> {
         let mut resolved = Vec::with_capacity(alerts.len());
         for mut alert in alerts {
@@ -155,7 +157,7 @@ fn watches(alerts: Vec<Alert>, queries: &Queries, record: &Record, push: &Push) 
 /// The new files or commits of a push.
 struct Added {
     index: Scratch,
-    /// Sentence for users, if some are left out.
+    /// Explanation for users, if a limit has left out files or commits.
     cut: Option<String>,
 }
 
@@ -167,7 +169,7 @@ struct Changes {
     files: Option<Added>,
     commits: Option<Added>,
     old_files: Vec<FileEntry>,
-    /// The index of `old_files`, once a new file has matched.
+    /// The index of `old_files`, built when the first new file matches.
     old_index: Option<Scratch>,
     started: Instant,
 }
@@ -236,7 +238,8 @@ impl Changes {
             MatchKind::Code => matches::in_code(&old, &new),
             MatchKind::Commit | MatchKind::Diff => matches::in_history(&new),
             MatchKind::Issue | MatchKind::Pr => {
-                // The first reading of many issues takes several pushes.
+                // Skip issues that were last changed before the repository was added. Importing
+                // them can take several pushes, and they would otherwise count as new.
                 let since = self.record.repository.created_at.unix_timestamp() - CLOCK_TOLERANCE;
                 matches::in_tickets(&old, &new, since)
             }
@@ -247,7 +250,8 @@ impl Changes {
         let total = found.len() as u64;
         found.truncate(MAX_MATCHES);
         found.shrink_to_fit();
-        // The branches and commits of issues exist only on this server.
+        // Events about issues name no branch or commit, as those of the issue collection are
+        // internal to this server.
         let push = Some(&self.push).filter(|_| watch.query.about().branch().is_none());
         let content = EventContent {
             repository: self.record.repository.name.clone(),

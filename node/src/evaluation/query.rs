@@ -1,4 +1,4 @@
-//! Decides which queries can be alerts, and keeps them compiled.
+//! Decides which queries can be alerts, and caches their compiled form.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ impl Queries {
     }
 }
 
-/// Returns `None` for documents that alerts do not watch.
+/// Returns `None` if the query searches a kind of document that alerts do not support.
 pub(super) fn kind_of(query: &PreparedQuery) -> Option<MatchKind> {
     match (query.about(), query.history()) {
         (About::Code, None) => Some(MatchKind::Code),

@@ -8,9 +8,9 @@ use crate::cache::{Digester, Key, Kind, RepositorySets};
 /// Shards with the states of their snapshots.
 pub type States = Vec<(u32, u64)>;
 
-/// Returns the cache key for a request, and the states of the shards that it searches. `None` if
-/// the response cannot be cached: for later pages, explanations, queries that depend on the
-/// time, and those of the history, which has other states than the code.
+/// Returns the cache key for a request, and the states of the shards that it searches. Returns
+/// `None` for responses that cannot be cached: later pages, explanations, queries that depend on
+/// the time, and queries of the history, whose changes these states do not reflect.
 ///
 /// The key contains the repositories that the caller may find instead of the caller, so callers
 /// with the same permissions share cached pages.
@@ -72,7 +72,7 @@ pub fn key_of(
     Some((Key { kind: Kind::FirstPage, digest }, states))
 }
 
-/// Returns the states of the searched shards; `None` if one of them is not open.
+/// Returns the states of the searched shards; `None` if one of the shards is not open.
 fn states(manager: &RepoManager, asked: Option<&[u32]>) -> Option<States> {
     let mut open = manager.index().shards();
     if let Some(asked) = asked {

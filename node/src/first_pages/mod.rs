@@ -63,7 +63,8 @@ impl FirstPages {
         }
     }
 
-    /// Answers with a cached page. Searches only if the caller wants more results than it has.
+    /// Answers with a cached page. Searches only if the caller wants more results than the page
+    /// has.
     fn answer(
         &self,
         page: Page,
@@ -94,7 +95,8 @@ impl FirstPages {
         tracing::debug!(had = sent, "more is wanted than a cached page has");
         let request = SearchRequest {
             cursor: Some(pinned),
-            // The search repeats the results that were already sent, so it needs more than those.
+            // The search repeats the results that were already sent, so it must return more than
+            // `sent`.
             first: Some(2 * sent.max(1)),
             ..request.clone()
         };
@@ -113,21 +115,22 @@ impl FirstPages {
     }
 }
 
-/// Questions are not counted as usage of repositories here. The node that answers the client does
-/// that, as only it knows which repositories the exact search before the question has counted.
+/// Questions do not count as usage of repositories on this node. The node that answers the client
+/// counts them, because only that node knows which repositories the preceding exact search has
+/// already counted.
 fn is_question(request: &SearchRequest) -> bool {
     // The check for a colon saves parsing most queries again.
     request.query.contains(':') && intent(&request.query) == Intent::Question
 }
 
-/// Cancels a search that has lost its reader.
+/// Cancels a search whose client has gone.
 fn cancel(request: &SearchRequest) -> SearchError {
     request.cancel.cancel();
     SearchError::Cancelled
 }
 
-/// Converts the error for an expired cursor, which can occur when the client wants more results
-/// than the cached page has. The client did not send that cursor, so the error is not its fault.
+/// Hides the error for an expired cursor, which can occur when the client wants more results than
+/// the cached page has. The cursor came from the cache, so the client must not be blamed for it.
 fn hide_expired_cursor(error: SearchError) -> SearchError {
     match error {
         SearchError::ExpiredCursor => IndexError::Cancelled.into(),

@@ -16,8 +16,8 @@ use crate::cache::{Computation, MAX_VALUE_BYTES};
 
 /// Passes on the results of a search, and records them.
 ///
-/// Results are held back until the page is shared. Otherwise other searches could wait for this one
-/// while it waits for its reader, which may itself wait for them: a deadlock.
+/// Results are held back until the page is shared. Otherwise a deadlock is possible: other searches
+/// wait for this search, which waits for its reader, which waits for those other searches.
 pub struct Recorder<'a> {
     output: &'a dyn Output,
     /// Expected states of the searched shards. If they differ, the page is not cached.
@@ -113,7 +113,8 @@ impl Output for Recorder<'_> {
         self.recorded.lock().add(&found, |page| &mut page.in_parts);
         let are_elsewhere = self.output.in_parts(found);
         if !are_elsewhere {
-            // The output does not treat them separately, so they are also among the results.
+            // The output does not handle repositories in parts separately, so they will be recorded
+            // among the other results.
             self.recorded.lock().page.in_parts.clear();
         }
         are_elsewhere
@@ -122,7 +123,8 @@ impl Output for Recorder<'_> {
     fn pause(&self, so_far: &SearchResponse) -> ControlFlow<()> {
         self.share(so_far, true)?;
         self.output.pause(so_far)?;
-        // Even without further results, the end differs from a pause.
+        // The page must be shared again at the end, even without further results, because
+        // `has_paused` changes.
         self.recorded.lock().is_newer = true;
         ControlFlow::Continue(())
     }
@@ -152,8 +154,8 @@ impl Recorded<'_> {
     }
 }
 
-/// Returns whether the same search of the same snapshots would have the same response later. That
-/// can also be true for an incomplete one.
+/// Returns whether repeating the search on the same snapshots would give the same response. This
+/// can be true of an incomplete response, too.
 fn is_cacheable(response: &SearchResponse) -> bool {
     let is_cacheable = |skipped: &Skipped| match skipped.reason {
         SkipReason::RevisionNotIndexed

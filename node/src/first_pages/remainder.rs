@@ -32,7 +32,7 @@ impl Output for Remainder<'_> {
         if rest.is_empty() { ControlFlow::Continue(()) } else { self.output.send(rest) }
     }
 
-    // The cached page has already provided both.
+    // The cached page has already called `pinned` and `in_parts` on the output.
     fn pinned(&self, _: &str, _: &[u32]) -> bool {
         true
     }

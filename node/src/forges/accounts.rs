@@ -24,7 +24,7 @@ use crate::cluster::local_repository_id;
 
 /// Prefix of the documents' addresses, followed by the id of the connection.
 pub(super) const PREFIX: &str = "accounts/";
-/// How often an account is queried, as forges do not report changes.
+/// Interval at which an account is queried again, as forges do not report changes of accounts.
 const QUERY_INTERVAL: Duration = Duration::days(1);
 /// Accounts to query before progress is saved.
 const BATCH: usize = 100;
@@ -73,7 +73,7 @@ impl Forges {
     ) -> Result<(), ManagerError> {
         let caller = caller_of(&collection(&connection.tenant, ACCOUNTS));
         match (self.accounts_of(connection).await?, wants_issues(connection)) {
-            // The owner of the repository finds that it no longer has a source, and removes it.
+            // On a sync, the node that owns the documents removes them, as they have no source.
             (Some(id), false) => self.sync(id).await,
             (None, true) => {
                 let Some(id) = local_repository_id(self.cluster.as_deref()) else { return Ok(()) };
@@ -200,7 +200,7 @@ impl Documents for Accounts {
 }
 
 impl Cursor {
-    /// An unreadable cursor restarts from the beginning.
+    /// Parses a stored cursor. If it is unreadable, all accounts are read again.
     fn new(text: Option<&str>) -> Self {
         text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
     }

@@ -12,7 +12,7 @@ use super::scan::ScanError;
 use super::{Filter, Forges, caller_of, filter_of};
 use crate::api::connections::{ConnectRequest, ConnectionFilter, Permissions};
 
-/// Creator of the connections that come from the configuration.
+/// Name that is recorded as the creator of connections from the configuration.
 const CONFIGURATION: &str = "configuration";
 
 #[derive(Debug, thiserror::Error)]
@@ -40,7 +40,7 @@ fn invalid_parameter(parameter: &'static str, detail: impl ToString) -> ConnectE
 pub struct ConnectOutcome {
     pub connection: Connection,
     pub is_new: bool,
-    /// The first page of its repositories.
+    /// The first page of the forge's repositories.
     pub listed: Vec<ListedRepository>,
 }
 
@@ -96,8 +96,8 @@ impl Forges {
         Ok(ConnectOutcome { connection, is_new, listed })
     }
 
-    /// Removes a connection; its repositories stay. Refused if the forge's permissions protect
-    /// them.
+    /// Removes a connection and keeps its repositories. Fails if the forge's permissions protect
+    /// these repositories.
     pub async fn disconnect(&self, connection: &Connection) -> Result<(), ConnectError> {
         let catalog = self.manager.catalog();
         if connection.by_forge {
@@ -121,7 +121,7 @@ impl Forges {
         issues.extend(self.accounts_of(connection).await?);
         catalog.disconnect(connection.id).await.map_err(ManagerError::from)?;
         for id in issues {
-            // The owner of the documents finds that they no longer have a source, and removes them.
+            // On a sync, the node that owns the documents removes them, as they have no source.
             self.sync(id).await?;
         }
         Ok(())
@@ -189,7 +189,7 @@ impl Forges {
                 Some(kind.parse::<Kind>().map_err(|error| invalid_parameter("kind", error))?)
             }
             None => {
-                // Parsing finds the host independently of the kind.
+                // Any kind of forge will do here, as only the host is needed.
                 let server = self.address(Kind::Gitlab, &request.url).map_err(in_url)?.server;
                 Kind::of_host(server.host_str().unwrap_or_default())
             }
@@ -247,7 +247,8 @@ impl Forges {
         Err(ConnectError::Forge { url: request.url.clone(), reason: reasons.join("; ") })
     }
 
-    /// Installs a webhook, if forge and server support it. Returns whether there is one.
+    /// Installs a webhook if the forge and this server support it. Returns whether the connection
+    /// has a webhook.
     async fn add_webhook(
         &self,
         connection: &Connection,

@@ -24,7 +24,7 @@ impl<'a> Filter<'a> {
         Ok(Self { wanted, include: ready(&wanted.include)?, exclude: ready(&wanted.exclude)? })
     }
 
-    /// Returns whether to add a repository. Empty ones are added after their first push.
+    /// Returns whether to add a repository. An empty repository is added after its first push.
     pub fn passes(&self, listed: &ListedRepository) -> bool {
         let is_named =
             |matchers: &[NameMatcher]| matchers.iter().any(|one| one.is_match(&listed.name));

@@ -69,7 +69,7 @@ impl Forges {
         let operations = self.manager.for_caller(&caller);
         let followed = match (pending.repository, pending.connected.wanted) {
             (None, false) => None,
-            // The repository's owner applies the change.
+            // The node that owns the repository applies the change.
             (Some(id), _) if !self.is_here(id) => return Ok(()),
             (Some(id), false) => {
                 self.remove(&operations, pending, id).await?;
@@ -80,7 +80,7 @@ impl Forges {
             }
             (Some(id), true) => match operations.describe(id, facts(pending)).await {
                 // Someone has removed the repository manually. It is added again only when the
-                // forge reports a change of it.
+                // forge reports a change to the repository.
                 Err(ManagerError::NotFound { .. }) => None,
                 described => Some(described.map(|()| (id, pending.is_own))?),
             },
@@ -130,7 +130,7 @@ impl Forges {
             Some(id) => {
                 let removed = match self.is_here(id) {
                     true => operations.remove(id).await,
-                    // This creates a job for its owner.
+                    // This creates a removal job for the node that owns the documents.
                     false => Ok(catalog.mark_removed(id).await?),
                 };
                 match removed {
@@ -148,9 +148,9 @@ impl Forges {
         self.cluster.as_deref().is_none_or(is_here)
     }
 
-    /// Adds a repository. Returns its id, and whether to remove it when the forge no longer has it,
-    /// which is false for a repository that someone had added manually. An existing one is fetched,
-    /// as pushes to it may have gone unnoticed.
+    /// Adds a repository. Returns its id, and whether to remove it when it disappears from the
+    /// forge, which is false if someone had added it manually. An existing repository is fetched,
+    /// as it may have pushes that went unnoticed.
     async fn add(
         &self,
         operations: &Operations<'_>,

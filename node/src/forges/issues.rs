@@ -27,7 +27,7 @@ use super::Forges;
 use super::accounts::{self, Accounts};
 use super::names::Renamed;
 
-/// Time after which the issues read so far are indexed before more are read.
+/// Maximum time to read issues before indexing those read so far.
 pub(super) const MAX_READ_TIME: Time = Time::from_secs(60);
 /// Maximal delay with which changes appear in a forge's lists.
 const SETTLES_IN: Duration = Duration::seconds(5);
@@ -36,11 +36,11 @@ pub(super) const AT_ONCE: usize = 4;
 /// How often to check for renamed or deleted labels and milestones, for forges that do not report
 /// them.
 const NAMES_EVERY: Duration = Duration::hours(1);
-/// Key that stands for all labels and milestones among the keys of changed issues.
+/// Pseudo key in the list of changed issues, which means that labels or milestones have changed.
 pub(super) const NAMES: u64 = 0;
 
-/// The source of issues for the repository manager. [`Self::set`] connects it with the forges once
-/// they exist.
+/// The source of issues for the repository manager. It is created before [`Forges`], so
+/// [`Self::set`] connects the two later.
 #[derive(Default)]
 pub struct Issues(OnceLock<(Weak<Forges>, Handle)>);
 
@@ -60,7 +60,7 @@ struct Cursor {
     new: u64,
     /// Issues that changed after `since`, by key, with the time and a digest.
     seen: BTreeMap<u64, (i64, u64)>,
-    /// Issues that were read because of a webhook, with the id of its message.
+    /// Issues that were read because of a webhook, each with the id of the webhook's message.
     told: BTreeMap<u64, Uuid>,
     /// Names of labels and milestones, and the time of their query.
     names: Option<Names>,
@@ -136,7 +136,7 @@ impl Documents for IssueSource {
 }
 
 impl Cursor {
-    /// An unreadable cursor restarts from the beginning.
+    /// Parses a stored cursor. If it is unreadable, all issues are read again.
     fn new(text: Option<&str>) -> Self {
         text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
     }
@@ -219,15 +219,15 @@ impl IssueSource {
         }
     }
 
-    /// Reads the issues that webhooks have reported. Lists do not include an issue whose comment
-    /// was edited or deleted.
+    /// Reads the issues that webhooks have reported. This is needed because the forge's lists of
+    /// changes omit an issue whose comment was edited or deleted.
     async fn read_reported(
         &self,
         cursor: &mut Cursor,
         into: &mut dyn DocumentSink,
     ) -> Result<(), ManagerError> {
         let catalog = self.forges.manager.catalog();
-        // The cursor has been saved since, so these messages are done.
+        // The cursor that lists these messages has been saved, so they can be deleted.
         let known = std::mem::take(&mut cursor.told);
         catalog.delete_issue_notifications(self.connection, &self.repository.id, &known).await?;
         for (key, message) in self.run_query().await? {
@@ -241,7 +241,7 @@ impl IssueSource {
                 into.put(document(&ticket, &comments));
                 self.record_accounts(&logins(&ticket, &comments), now()).await?;
             } else {
-                // It was deleted or transferred, or has become confidential.
+                // The issue was deleted or transferred, or has become confidential.
                 self.remove(key, into)?;
                 cursor.seen.remove(&key);
             }
@@ -273,7 +273,7 @@ impl IssueSource {
         }
         cursor.names_at = now();
         if cursor.names.is_none() && cursor.since.is_some() {
-            // The issues were read by a version that did not store participants.
+            // The issues were read by a release that did not store participants.
             let authors = into.paths()?.into_iter().filter_map(|(_, path)| author(&path));
             self.record_accounts(&authors.collect(), cursor.names_at).await?;
         }
@@ -290,8 +290,8 @@ impl IssueSource {
         match Renamed::new(&before, &names) {
             Some(renamed) => renamed.apply(into),
             None => {
-                // Several labels share a name, so only the issues themselves show which one they
-                // have: read all of them again.
+                // Several labels share a name, so the new names can only be found by reading all
+                // issues again.
                 (cursor.since, cursor.unfinished) = (None, None);
                 cursor.seen.clear();
                 Ok(())
@@ -320,8 +320,8 @@ impl IssueSource {
         found.map_err(|error| self.failed(&error))
     }
 
-    /// Reads the next page, and returns whether it is the last. The numbers are the highest keys
-    /// before this pass.
+    /// Reads the next page, and returns whether it is the last. `last` and `last_pull` are the
+    /// highest keys of an issue and of a pull request before this pass.
     async fn read_page(
         &self,
         cursor: &mut Cursor,

@@ -9,10 +9,10 @@ use time::{Duration, OffsetDateTime};
 
 use super::scan::RepositoryStatus;
 
-/// If at least this many private repositories disappear at once, and they are at least half of all,
-/// the credential is the likely cause.
+/// If at least this many private repositories disappear at once, and they are at least half of all
+/// private repositories, the credential has probably lost its access.
 const SUSPICIOUS_COUNT: usize = 2;
-/// How long such repositories stay, unless the forge lists them again.
+/// How long repositories are kept after such a mass disappearance.
 const GRACE_PERIOD: Duration = Duration::days(7);
 
 pub(super) struct MissingRepositories<'a> {
@@ -43,8 +43,8 @@ impl<'a> MissingRepositories<'a> {
         Self { connection, private, all: Vec::new() }
     }
 
-    /// Returns whether to ask the forge about a repository that its list lacks. Those in [`GRACE_PERIOD`]
-    /// are skipped.
+    /// Returns whether to ask the forge about a repository that is missing from its list.
+    /// Repositories in their [`GRACE_PERIOD`] are skipped.
     pub(super) fn is_due(known: &TrackedRepository) -> bool {
         let stays =
             |since| now() - since < i64::try_from(GRACE_PERIOD.whole_milliseconds()).unwrap_or(0);

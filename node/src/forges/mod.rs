@@ -128,7 +128,8 @@ impl Forges {
         }
     }
 
-    /// Queries a forge about a changed repository, or about all of them if that fails.
+    /// Queries a forge about a changed repository. If that fails, schedules a scan of all its
+    /// repositories.
     async fn on_change(&self, connection: Uuid, forge_id: &str) -> Result<(), ManagerError> {
         let looked = tokio::time::timeout(SCAN_TIMEOUT, self.scan_repository(connection, forge_id));
         let error = match looked.await {
@@ -155,8 +156,8 @@ impl Forges {
         self.sync(id).await
     }
 
-    /// Schedules an immediate query of a forge; with `has_new_members`, also of its read
-    /// permissions.
+    /// Schedules an immediate scan of a forge. With `has_new_members`, the scan also reloads the
+    /// read permissions.
     pub async fn request_scan(
         &self,
         connection: Uuid,

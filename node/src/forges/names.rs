@@ -18,8 +18,8 @@ pub(super) struct Renamed<'a> {
 }
 
 impl<'a> Renamed<'a> {
-    /// Compares the names of two points in time. Returns `None` if several labels or milestones
-    /// share a changed name, so that it is ambiguous.
+    /// Compares the names before and now. Returns `None` if a change is ambiguous, because several
+    /// labels or milestones share the changed name.
     pub(super) fn new(before: &'a Names, now: &'a Names) -> Option<Self> {
         let mut renamed = Self::default();
         for (id, old) in before {
@@ -43,7 +43,7 @@ impl<'a> Renamed<'a> {
         Some(renamed)
     }
 
-    /// Updates the documents with changed names. Their texts remain.
+    /// Applies the new names to the documents, without changing their texts.
     pub(super) fn apply(&self, into: &mut dyn DocumentSink) -> Result<(), ManagerError> {
         if *self == Self::default() {
             return Ok(());
@@ -64,7 +64,7 @@ impl<'a> Renamed<'a> {
         Ok(())
     }
 
-    /// Returns the issue with the new names; `None` if it has none.
+    /// Returns the issue with the new names; `None` if the changes do not affect it.
     fn changed(&self, mut ticket: Ticket) -> Option<Ticket> {
         let (labels, milestone) = (ticket.labels.clone(), ticket.milestone.clone());
         let new = |changes: &Changes<'_>, name: String| match changes.get(name.as_str()) {

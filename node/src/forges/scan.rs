@@ -25,8 +25,8 @@ use super::{Filter, Forges, caller_of, filter_of, texts};
 
 /// Interval at which the catalog is checked for connections that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// How long a node reserves a connection. It extends the reservation after a quarter of this time;
-/// after a crash, another node takes over at its end.
+/// How long a node reserves a connection. The node extends the lease after a quarter of this time.
+/// If the node crashes, another node takes over when the lease expires.
 const LEASE: Duration = Duration::from_secs(300);
 /// Limit of concurrent queries of forges.
 const MAX_CONCURRENT_SCANS: usize = 4;
@@ -35,12 +35,13 @@ pub(super) const RETRIES: (Duration, Duration) =
     (Duration::from_secs(10), Duration::from_secs(3600));
 /// How long read permissions from GitHub are cached, as it allows only 5,000 requests per hour.
 const READERS_OF_GITHUB: Duration = Duration::from_secs(3600);
-/// Age after which a push has a unique time, including the difference of clocks.
+/// Age after which no further push can get the same timestamp, with a margin for clock skew.
 const SETTLES_IN: time::Duration = time::Duration::seconds(20);
 /// Read permissions with the time of their query, by connection and the forge's repository id.
 pub(super) type ReaderCache = HashMap<(Uuid, String), (Instant, Readers)>;
 
-/// Limit of repositories that are confirmed individually, as the list no longer contains them.
+/// Maximum number of repositories that a scan queries individually because they are missing from
+/// the forge's list.
 const MAX_CONFIRMED: usize = 1000;
 
 #[derive(Debug, thiserror::Error)]
@@ -123,7 +124,8 @@ impl Forges {
         self.open(&caller_of(&connection.tenant), &address).await
     }
 
-    /// Queries connections when they are due. Slow forges do not delay others.
+    /// Scans connections when they are due, concurrently, so that a slow forge does not delay
+    /// others.
     pub(super) async fn run_scans(&self) {
         let mut looking = FuturesUnordered::new();
         loop {
@@ -326,7 +328,7 @@ impl Forges {
     }
 }
 
-/// A query in progress, with the stored data that its results are compared with.
+/// A scan in progress, with the stored data that its results are compared with.
 struct Scan<'a> {
     forges: &'a Forges,
     connection: &'a Connection,
@@ -359,8 +361,8 @@ impl RepositoryStatus {
         Self { now, problem: Some(problem), is_shown: false }
     }
 
-    /// Returns the state for a repository that the forge no longer has. If someone has added it
-    /// manually, it stays, under the same restriction as with [`Self::unconfirmed`].
+    /// Returns the state for a repository that has disappeared from the forge. A manually added
+    /// repository stays, under the same restriction as with [`Self::unconfirmed`].
     pub(super) fn gone(by: &Connection, known: &ForgeRepository) -> Self {
         let problem = ForgeProblem { reason: String::new(), missing_since: None };
         let Self { now, .. } = Self::unconfirmed(by, known, problem);
@@ -382,8 +384,8 @@ impl<'a> Scan<'a> {
         Self { forges, connection, forge, filter, restrictions, is_silent: AtomicBool::new(false) }
     }
 
-    /// Returns whether an error affects only this repository. A first missing response counts as
-    /// such; a second one in a row means that the forge is down.
+    /// Returns whether an error affects only one repository. The first request without a response
+    /// counts as such an error; a second in a row means that the forge is down.
     fn is_about_one(&self, error: &ForgeError) -> bool {
         match error {
             ForgeError::Unreachable { .. } => !self.is_silent.swap(true, Ordering::Relaxed),
@@ -394,8 +396,8 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// Converts an error that ends the query. The connection shows it to people who may not find
-    /// the repository, so it names only the forge.
+    /// Converts an error that ends the scan. The result names only the forge, because the
+    /// connection's status is shown to people who may not find the repository.
     fn of_forge(&self, error: ForgeError) -> ForgeError {
         tracing::warn!(%error, "an error ends the scan of a forge");
         error.of_forge(&self.connection.url)
@@ -407,7 +409,8 @@ impl<'a> Scan<'a> {
         let has_readers = listed.shown_to.has_readers();
         let (mut readers, mut why) = (None, None);
         if self.connection.by_forge && has_readers {
-            // Unwanted repositories need readers only if someone has added them manually.
+            // Readers of a repository that the filter excludes are needed only if someone has added
+            // it manually.
             let found = match wanted || self.restrictions.has_repository(&listed.url) {
                 true => self.readers(&listed).await,
                 false => Ok(Readers::default()),
@@ -420,8 +423,8 @@ impl<'a> Scan<'a> {
                 found => found?,
             });
         }
-        // A forge can list any URL, even of repositories on other servers, for which its
-        // permissions must not apply.
+        // A forge can list any URL, but its permissions must not apply to repositories on other
+        // servers.
         let decides = self.restrictions.is_decided_by(self.connection, &listed.url);
         let public = decides && listed.shown_to == Visibility::Everyone;
         let (topics, description) = (texts::topics(&listed), texts::description(&listed));
@@ -492,13 +495,13 @@ impl<'a> Scan<'a> {
     }
 }
 
-/// Returns names as JSON, which cannot fail for strings.
+/// Serialises names as JSON, which cannot fail for strings.
 fn list(names: &BTreeSet<String>) -> String {
     serde_json::to_string(names).unwrap_or_default()
 }
 
-/// Returns the time of the last push. Marks a recent time, as another push could follow within the
-/// same second: the next query then finds a difference and fetches again.
+/// Returns the time of the last push, with a marker if it is recent. Another push could follow
+/// within the same second, and the marker makes the next scan see a difference and fetch again.
 fn settled(pushed: String, now: OffsetDateTime) -> String {
     let at = OffsetDateTime::parse(&pushed, &Rfc3339).ok();
     match at.is_some_and(|at| (now - at).abs() < SETTLES_IN) {

@@ -1,4 +1,5 @@
-//! Receives the parts of all nodes, and asks others in place of slow or failed ones.
+//! Receives the results of all nodes, and replaces slow or failed nodes with others that hold the
+//! same shards.
 
 use std::future::poll_fn;
 use std::sync::atomic::Ordering;
@@ -25,9 +26,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(25);
 
 /// A call to a node for its part of the search.
 pub struct Call {
-    /// `None` once it has ended. Dropping it cancels the node's search.
+    /// `None` once the call has ended. Dropping the stream cancels the node's search.
     parts: Option<MessageStream>,
-    /// When the node counts as slow; `None` if it no longer can.
+    /// The time from which the node counts as slow; `None` if the call will not be hedged.
     slow_at: Option<Instant>,
     /// Hedged calls to other nodes for the same shards.
     hedges: Vec<Hedge>,
@@ -44,7 +45,7 @@ struct Hedge {
 enum Next {
     /// A message of the node itself; `None` if the connection was lost.
     Own(Option<Message>),
-    /// The same of the hedged call with this index.
+    /// A message of the hedged call with this index; `None` if the connection was lost.
     Hedge(usize, Option<Message>),
     /// A timeout: the node is slow, or the search has reached its deadline.
     Late,
@@ -58,8 +59,8 @@ impl Call {
     /// Asks a paused node for more results.
     pub fn resume(&self) {
         if let Some(parts) = &self.parts {
-            // A full channel means that it was already asked. A closed one is noticed at the next
-            // receive.
+            // A full channel means that the node was already asked. A closed channel is noticed at
+            // the next receive.
             let _ = parts.more.try_send(());
         }
     }
@@ -187,8 +188,9 @@ impl Gathering<'_> {
         Ok(())
     }
 
-    /// Returns whether a node does not understand a query of the history, which this node has found
-    /// valid: it refuses the query, or searches the code for its text.
+    /// Returns whether a message shows that its node does not support searches of the history. Such
+    /// a node refuses a query that this node has found valid, or searches the code for the query's
+    /// text.
     fn lacks_history(&self, part: &Message) -> bool {
         let is_of_history = || history_kind(&self.request.query).is_some();
         match part {
@@ -218,12 +220,10 @@ impl Gathering<'_> {
     fn handle_begin(&mut self, source: usize, begin: Begin) -> Result<(), GatherError> {
         let Begin { map_version, mut away, pinned } = begin;
         self.gather.begin(source, pinned);
-        // A node may send this message again. Ignore shards for which others have been asked
-        // already.
+        // A node may send this message again. Ignore shards that have already been reassigned.
         away.retain(|away| self.plan.assignments[source].shards.contains_key(&away.shard));
         if !away.is_empty() {
-            // The hedged calls were asked for the complete set of shards, which now has been split
-            // differently.
+            // The hedged calls cover the node's original shards, some of which are now reassigned.
             self.cancel_hedges(source, "failed");
         }
         let shards: Vec<u32> = away.iter().map(|away| away.shard).collect();
@@ -274,7 +274,7 @@ impl Gathering<'_> {
         }
         let skipped = failed.skipped(&node, left.iter().copied());
         match failed {
-            // No node has the snapshots of the earlier pages any more.
+            // The snapshots of the earlier pages have expired on all nodes.
             PartFailure::Refused(error) if error.is_gone() => return Err(error),
             // Overload is no reason for an incomplete response: the client should retry.
             PartFailure::Refused(error) if error.busy_for().is_some() => return Err(error),
@@ -401,7 +401,7 @@ impl Gathering<'_> {
         }
     }
 
-    /// Replaces a node by its hedged calls.
+    /// Continues with the results of a node's hedged calls instead of the node's own results.
     fn take_over(&mut self, source: usize, output: Option<&dyn Output>) -> Result<(), GatherError> {
         let hedges = std::mem::take(&mut self.calls[source].hedges);
         self.cluster.metrics().hedged("won");

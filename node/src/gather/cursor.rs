@@ -6,13 +6,14 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Distinguishes these cursors from those of a single node; its digit is the format's version.
+/// Prefix that distinguishes these cursors from those of a single node. Its digit is the format's
+/// version.
 const START: &str = "c1.";
 const MAX_BYTES: usize = 1 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterCursor {
-    /// Hash of the request, to detect a cursor that is sent with another one.
+    /// Hash of the request, to detect a cursor that is sent with a different request.
     pub request: u64,
     /// The position in each node's results.
     pub parts: Vec<NodeCursor>,
@@ -22,7 +23,7 @@ pub struct ClusterCursor {
     /// Results of earlier pages that nodes will send again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub repeats: Vec<u128>,
-    /// Number of repositories in parts on earlier pages.
+    /// Number of repositories on earlier pages that are indexed in several parts.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub united: usize,
 }

@@ -1,9 +1,9 @@
 //! Searches over all nodes: each node searches its shards, and the results are merged in rank
 //! order.
 //!
-//! Nodes send keepalives while they search. If one falls silent, other holders of its shards are
-//! asked, even if some of its results were already returned. If there are none, the response names
-//! the missing shards and is otherwise complete.
+//! Nodes send keepalives while they search. If a node falls silent, other holders of its shards are
+//! asked, even if some of its results were already returned. If there are no other holders, the
+//! response names the missing shards and is otherwise complete.
 
 mod calls;
 mod cursor;
@@ -57,8 +57,8 @@ pub enum Message {
     Ranked(Vec<Ranked>),
     /// A keepalive, with the progress if it is known.
     Progress(Option<Progress>),
-    /// The node has sent its expected share of the page, and waits for a request for more. Without
-    /// one, this is its end.
+    /// The node has sent its expected share of the page, and waits for a request for more. If no
+    /// request comes, this is the node's last message.
     Paused(Box<Ending>),
     End(Box<Ending>),
     Failed(PartFailure),
@@ -69,11 +69,11 @@ pub struct Begin {
     pub map_version: u64,
     /// The requested shards that the node does not search.
     pub away: Vec<UnservedShard>,
-    /// The searched snapshots, as a cursor of the beginning.
+    /// A cursor at the first result, which identifies the searched snapshots.
     pub pinned: String,
 }
 
-/// Why a node has no part in the response.
+/// Reasons why a node contributes no results.
 #[derive(Debug)]
 pub enum PartFailure {
     /// The request is wrong or its cursor has expired, which applies to all nodes; or this node is
@@ -144,7 +144,8 @@ pub fn search(
         page,
         calls: Vec::new(),
         away: Vec::new(),
-        // Copies of shards have no history, so asking them early would only make the answer short.
+        // Searches of the past are not hedged: copies of shards have no history, so their answers
+        // would be incomplete.
         slow_after: cluster.hedging().bound().filter(|_| {
             history_kind(&request.query).is_none() && !names_past_revision(&request.query)
         }),
@@ -209,9 +210,10 @@ struct Gathering<'a> {
     away: Vec<UnservedShard>,
     /// How long a node may take for its first results before it counts as slow.
     slow_after: Option<Duration>,
-    /// Results held back until a response that must be complete is known to be.
+    /// With `require_complete`, results are held back here until the response is known to be
+    /// complete.
     held_back: Vec<Ranked>,
-    /// Memory of the results held back; `None` if they are no longer held.
+    /// Memory reserved for `held_back`; `None` if results are sent immediately.
     held: Option<Held>,
 }
 
@@ -284,7 +286,7 @@ impl Gathering<'_> {
         sent
     }
 
-    /// Waits for the summaries that nodes send at their ends.
+    /// Waits for the summary that each node sends as its last message.
     fn wait_for_ends(&mut self) -> Result<(), GatherError> {
         let mut source = 0;
         // The list may grow during the loop, as replacement nodes are added.
@@ -338,8 +340,8 @@ fn part_request(
     SearchRequest {
         cursor: assignment.cursor.clone(),
         share: u32::try_from(nodes).unwrap_or(u32::MAX),
-        // An equal share of the page. Formatting unneeded results costs more than a second request
-        // for more.
+        // Each node first sends an equal share of the page. Formatting unneeded results costs more
+        // than a second request.
         first: Some(page.div_ceil(nodes.max(1))),
         facet_values: usize::MAX,
         cancel: Cancel::default(),

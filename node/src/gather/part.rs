@@ -27,7 +27,7 @@ use crate::slots::Slot;
 use crate::telemetry::request::ACCESS_LOG;
 use crate::telemetry::traces;
 
-/// Capacity of the channel.
+/// Capacity of the channel, in messages.
 const PARTS_AHEAD: usize = 4;
 /// Bytes of results per message; a single result may be larger.
 const PART_BYTES: usize = 256 << 10;
@@ -58,7 +58,7 @@ pub struct MessageStream {
 }
 
 impl MessageStream {
-    /// Returns the result of a node that was not called, for this reason.
+    /// Returns a stream that only reports this failure, for a node that was not called.
     pub fn failed(failed: PartFailure) -> Self {
         let (sender, parts) = mpsc::channel(1);
         // The new channel has room for one message.
@@ -92,9 +92,9 @@ impl Drop for CancelOnDrop {
     }
 }
 
-/// Starts to search those of the wanted shards that this node can search; the first message names
-/// the others. Access is checked now, not when the request was made. `running` is dropped at the
-/// end.
+/// Starts to search the wanted shards that this node serves; the first message lists the remaining
+/// shards. Access is checked now, not when the request was made. `running` is dropped when the
+/// search ends.
 pub fn start(
     (cluster, access, pages): (&Cluster, &Arc<Access>, &Arc<FirstPages>),
     caller: &Caller,
@@ -116,7 +116,7 @@ pub fn start(
     tokio::task::spawn_blocking(move || {
         let _running = running;
         let _entered = span.enter();
-        // This span exists only in traces: log lines are to name the request's span instead.
+        // This span exists only in traces, so that log lines name the request's span.
         let searching =
             || tracing::debug_span!("search of shards", shards = wanted.len()).entered();
         let _searching = traces::is_on().then(searching);
@@ -176,7 +176,7 @@ struct PartOutput {
     held: Mutex<Vec<Message>>,
     /// Time of the last progress message.
     progress: Mutex<Instant>,
-    /// Time of the start, or of the end of the last pause.
+    /// Time at which the search started or was last resumed.
     started: Mutex<Instant>,
     shards: usize,
     /// Whether the work done so far has been logged.

@@ -19,11 +19,11 @@ pub struct Plan {
     pub assignments: Vec<Assignment>,
     /// Shards that no node serves.
     pub missing: Vec<u32>,
-    /// The warnings about these shards.
+    /// Warnings about the shards in `missing`.
     pub skipped: Vec<Skipped>,
     /// Results of earlier pages that nodes will send again.
     pub repeats: Vec<u128>,
-    /// Number of repositories in parts on earlier pages.
+    /// Number of repositories on earlier pages that are indexed in several parts.
     pub united: usize,
 }
 
@@ -31,7 +31,6 @@ pub struct Plan {
 pub struct Assignment {
     pub node: NodeName,
     pub address: String,
-    /// The shards, each with its epoch.
     pub shards: ShardEpochs,
     /// The cursor of the node's last page.
     pub cursor: Option<String>,
@@ -49,14 +48,14 @@ impl Assignment {
         Self { node, address, shards, cursor: None, begin: Place::default(), tried }
     }
 
-    /// Returns the nodes that were asked for these shards, this one included.
+    /// Returns all nodes that were asked for these shards, including the current target.
     fn all_tried(&self) -> Vec<NodeName> {
         self.tried.iter().chain([&self.node]).cloned().collect()
     }
 }
 
 impl Plan {
-    /// Plans a search by the shard map, or continues the one of the request's cursor.
+    /// Plans a search by the shard map, or continues the search of the request's cursor.
     ///
     /// # Errors
     ///

@@ -27,10 +27,10 @@ use crate::cluster::Cluster;
 use crate::telemetry::request::current;
 use crate::telemetry::traces;
 
-/// Message of a node that would ignore the caller's permissions.
+/// Error text for a node that would ignore the caller's permissions.
 pub const WITHOUT_ACCESS: &str =
     "it has no access control; upgrade it, or give it the settings of this node";
-/// Capacity of the channel.
+/// Capacity of the channel, in messages.
 const PARTS_AHEAD: usize = 4;
 
 /// Starts a search on another node. It fails if the node sends nothing for [`Cluster::peer_timeout`].

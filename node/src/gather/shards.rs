@@ -28,7 +28,7 @@ pub struct LocalShards {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnservedShard {
     pub shard: u32,
-    /// Whether another node has it now; otherwise this node is about to open it.
+    /// Whether another node owns the shard now; otherwise this node is about to open it.
     pub elsewhere: bool,
 }
 
@@ -50,12 +50,12 @@ pub fn unserved_warnings(away: &[UnservedShard]) -> Vec<Skipped> {
 /// Returns the shards that this node can search, and the repositories in them that the caller may
 /// find. Blocks.
 ///
-/// The shards are checked before and after the visible repositories are read. Only for a shard that
-/// is open both times is that list complete; a shard that was opened or closed in between is not
-/// searched.
+/// The shards are checked before and after the visible repositories are read. The list of visible
+/// repositories is complete only for shards that are open both times, so a shard that was opened or
+/// closed in between is not searched.
 ///
 /// Copies of shards are first compared with the catalog, so that they contain or report everything
-/// that was indexed before the search. If the catalog does not answer, they are reported as
+/// that was indexed before the search. If the catalog does not answer, the copies are reported as
 /// possibly outdated.
 pub fn searchable_shards(
     (manager, access): (&RepoManager, &Access),
@@ -74,8 +74,8 @@ pub fn searchable_shards(
     (local, visible)
 }
 
-/// Compares copies of shards with the catalog; returns whether it answered. The task that follows
-/// the copies logs failures.
+/// Compares copies of shards with the catalog, and returns whether the catalog answered. Failures
+/// are logged by the task that updates the copies.
 fn compare_copies(manager: &RepoManager) -> bool {
     let compared = async { timeout(CATALOG_TIMEOUT, manager.compare_copies()).await };
     match Handle::current().block_on(compared) {
@@ -108,12 +108,11 @@ fn outdated(manager: &RepoManager, serving: &[u32], visible: &Visible) -> Option
     (!items.is_empty()).then_some(Skipped { reason, message, items })
 }
 
-/// Checks each requested shard. If the caller's shard map is older than this node's, the newer one
-/// applies. A shard that the map now assigns to another node is not searched, even if it is still
-/// open here.
+/// Checks each requested shard against the newer of the caller's shard map and this node's. A shard
+/// that this map assigns to another node is not searched, even if it is still open here.
 ///
 /// Copies are searched regardless of the current owner, as they follow the uploads of every owner.
-/// Their age is known, and their gaps if they are compared with the catalog.
+/// A copy is reported as stale if it is too old, or if it could not be compared with the catalog.
 fn classify(
     manager: &RepoManager,
     map: &ShardMap,
@@ -137,8 +136,8 @@ fn classify(
             // This node became the owner of its copy between the two checks.
             local.serving.push(*shard);
         } else {
-            // A shard that is open under an older epoch belongs to another node now; others are
-            // about to be opened here.
+            // A shard that is open under an older epoch belongs to another node now. A shard that
+            // is not open is about to be opened here.
             local.away.push(UnservedShard { shard: *shard, elsewhere: open.is_some() });
         }
     }

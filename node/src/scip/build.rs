@@ -29,16 +29,18 @@ const MAX_FILES: usize = 200_000;
 const MAX_SKIPPED_FILES: u64 = 1_000_000;
 const MAX_OCCURRENCES_OF_FILE: usize = 1 << 20;
 const MAX_SYMBOLS_OF_WORD: usize = 8;
-/// Maximum memory for the symbols of an index, and the estimate for one without its lists.
+/// Maximum memory for the symbols of an index. `SYMBOL_BYTES` is the estimated size of one symbol
+/// without its lists.
 const MAX_HELD_BYTES: usize = 512 << 20;
 const SYMBOL_BYTES: usize = 200;
 const MAX_STORED_BYTES: usize = 64 << 20;
 const MAX_HOVER_BYTES: usize = 1024;
 const MAX_NAME_BYTES: usize = 200;
 const LISTED_SKIPPED_FILES: usize = 10;
-/// A file is skipped if more than one in so many occurrences are misplaced.
+/// A file is skipped if more than one in this many of its occurrences are misplaced.
 const MISPLACED_ONE_IN: usize = 10;
-/// These indexers count bytes without saying so. The others count UTF-16 units.
+/// Indexers that count columns in bytes without declaring so. Other indexers count UTF-16 code
+/// units by default.
 const BYTE_INDEXERS: [&str; 4] = ["scip-go", "rust-analyzer", "scip-clang", "scip-ruby"];
 
 #[derive(Debug, thiserror::Error)]
@@ -59,7 +61,7 @@ pub struct Built {
     pub files: u64,
     pub text_bytes: u64,
     pub blocks: Vec<Vec<u8>>,
-    /// Number of documents that do not fit a file of the commit, and the first of their paths.
+    /// Number of documents that match no file of the commit. `skipped_paths` lists the first few.
     pub skipped_files: u64,
     pub skipped_paths: Vec<String>,
 }
@@ -72,7 +74,7 @@ struct Builder<'a, 'f> {
     block: FileBlock,
     symbols: Vec<Symbol>,
     numbers: HashMap<Identity, u32>,
-    /// The symbols whose hover text a file stores.
+    /// The symbols whose hover text is stored with a file.
     described: HashSet<u32>,
     held_bytes: usize,
     stored_bytes: usize,
@@ -120,7 +122,7 @@ fn decode<T: Message + Default>(bytes: &[u8]) -> io::Result<T> {
     T::decode(bytes).map_err(io::Error::other)
 }
 
-/// Shortens a name of the index, and removes characters that a database may refuse.
+/// Shortens a name from the SCIP index, and removes characters that a database may refuse.
 fn shortened(name: &str) -> String {
     name[..name.floor_char_boundary(MAX_NAME_BYTES)].replace(char::is_control, "")
 }
@@ -232,8 +234,8 @@ impl Builder<'_, '_> {
         Ok(())
     }
 
-    /// Returns a text for each defining occurrence of a file: the hover text of a symbol that no
-    /// earlier file defines, and otherwise an empty one.
+    /// Returns a hover text for each defining occurrence in a file. The text is empty if an earlier
+    /// file already defines the symbol.
     fn take_hovers(&mut self, found: &[(usize, Meaning)], file: u32) -> Vec<String> {
         let defined = found.iter().filter(|(_, meaning)| meaning.is_definition);
         let hovers = defined.map(|(_, meaning)| {
@@ -278,7 +280,8 @@ impl Builder<'_, '_> {
         self.hold(if was_used { 0 } else { 2 * size_of::<u32>() })
     }
 
-    /// Records the hover text of a symbol that occurs, and what it implements.
+    /// Records the hover text of a symbol and the symbols that it implements, if the symbol occurs
+    /// in the index.
     fn describe(&mut self, information: &SymbolInformation, file: u32) -> Result<(), BuildError> {
         let Some(&number) = self.numbers.get(&identity(&information.symbol, file)) else {
             return Ok(());
@@ -330,13 +333,14 @@ impl Builder<'_, '_> {
     }
 }
 
-/// Stands for the word of a definition that has none, such as that of a module.
+/// Word number for a definition that has no word in the text, such as the definition of a module.
 const NO_WORD: usize = usize::MAX;
 
-/// The number of a word, its symbol, and whether it defines that.
+/// The number of a word, its symbol, and whether the word defines the symbol.
 type Found = (usize, Identity, bool);
 
-/// Returns the occurrences of a document by word; `None` if it was made from another text.
+/// Returns the occurrences of a document by word; `None` if the document was indexed from a
+/// different text.
 fn occurrences(
     mut document: &[u8],
     positions: &Positions,
@@ -348,7 +352,7 @@ fn occurrences(
         let Occurrence { range, symbol, symbol_roles } = decode(&bytes)?;
         let is_definition = symbol_roles & 1 == 1;
         match positions.locate(&range) {
-            // Such an occurrence only has a colour or a diagnostic.
+            // An occurrence without a symbol only carries syntax highlighting or a diagnostic.
             _ if symbol.is_empty() => {}
             _ if found.len() == MAX_OCCURRENCES_OF_FILE => return Ok(None),
             Located::Word(word) => found.push((word, identity(&symbol, file), is_definition)),
@@ -372,11 +376,11 @@ fn identity(symbol: &str, file: u32) -> Identity {
         };
     }
     let hash = xxh3_64(symbol.as_bytes());
-    // Parameters and type parameters end like this.
+    // Symbols of parameters end with `)`, and symbols of type parameters with `]`.
     if symbol.ends_with([')', ']']) {
         return Identity { hash, key: 0 };
     }
-    // Two spaces are an escaped one.
+    // SCIP escapes a space as two spaces.
     let escaped = symbol.replace("  ", "\0");
     let parts = escaped.splitn(5, ' ').enumerate().filter(|(index, _)| *index != 3);
     let unversioned = parts.fold(0, |hash, (_, part)| xxh3_64_with_seed(part.as_bytes(), hash));

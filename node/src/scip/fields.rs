@@ -6,7 +6,7 @@ use std::io::{self, BufRead, ErrorKind, Read};
 pub enum Field {
     Number(u64),
     Bytes(Vec<u8>),
-    /// A value of fixed size, or bytes beyond the limit.
+    /// A fixed-size value, or a byte string longer than the limit.
     Skipped,
 }
 

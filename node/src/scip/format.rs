@@ -32,7 +32,8 @@ pub fn unpack<T: Message + Default>(stored: &[u8]) -> io::Result<(T, usize)> {
     Ok((T::decode(bytes.as_slice()).map_err(io::Error::other)?, bytes.len()))
 }
 
-/// Shortens a git object id. It is only compared with those of other versions of the same file.
+/// Shortens a git object id. A short key is enough, as it is only compared among versions of the
+/// same file.
 pub fn content_key(object: &str) -> u64 {
     object.get(..16).and_then(|start| u64::from_str_radix(start, 16).ok()).unwrap_or_default()
 }
@@ -80,32 +81,35 @@ pub struct Occurrence {
     pub meaning: Meaning,
 }
 
-/// The symbols of a file's words. A word is expected to use the symbols of the last word with the
-/// same text; a change is a word that does not.
+/// The symbols of a file's words, stored as deviations from a prediction. The prediction is that a
+/// word refers to the same symbols as the previous word with the same text. A word that deviates is
+/// called a change.
 #[derive(Message)]
 pub struct Meanings {
     #[prost(uint32, tag = "1")]
     words: u32,
-    /// The first number that no earlier file has given to a symbol.
+    /// The lowest symbol number that earlier files have not used.
     #[prost(uint32, tag = "2")]
     next_symbol: u32,
-    /// For each change, the number of expected words before it.
+    /// For each change, the number of correctly predicted words since the previous change.
     #[prost(uint32, repeated, tag = "3")]
     gaps: Vec<u32>,
     /// For each change, the number of its symbols.
     #[prost(uint32, repeated, tag = "4")]
     counts: Vec<u32>,
-    /// For each of these symbols, twice its distance from the next new one, plus 1 if it is defined.
+    /// The symbols of all changes, each as `(next unused number - symbol) * 2`, plus 1 for a
+    /// definition.
     #[prost(uint32, repeated, tag = "5")]
     symbols: Vec<u32>,
-    /// A hover text for each defining occurrence, separated by NUL. They mostly repeat the file, so they
-    /// are compressed with its text as the dictionary.
+    /// A hover text for each defining occurrence, separated by NUL. Hover texts mostly repeat the
+    /// file, so they are compressed with the file's text as the dictionary.
     #[prost(bytes = "vec", tag = "6")]
     hovers: Vec<u8>,
 }
 
 impl Meanings {
-    /// `found` has numbers of words, ascending. Its new symbols are numbered from `next_symbol`.
+    /// `found` pairs word numbers, in ascending order, with their meanings. New symbols must be
+    /// numbered consecutively from `next_symbol`.
     pub fn encode(text: &str, mut found: &[(usize, Meaning)], next_symbol: u32) -> Self {
         let mut encoded = Self { next_symbol, ..Self::default() };
         let mut expected: HashMap<&str, &[(usize, Meaning)]> = HashMap::new();
@@ -134,7 +138,8 @@ impl Meanings {
     /// Stores one hover text for each defining occurrence, in their order.
     pub fn set_hovers(&mut self, text: &str, hovers: &[String]) -> io::Result<()> {
         if hovers.iter().any(|hover| !hover.is_empty()) {
-            // No UTF-8 begins with the magic number of a trained dictionary.
+            // zstd never mistakes the text for a trained dictionary, whose magic number is invalid
+            // UTF-8.
             let mut compressor =
                 zstd::bulk::Compressor::with_dictionary(COMPRESSION_LEVEL, text.as_bytes())?;
             self.hovers = compressor.compress(hovers.join("\0").as_bytes())?;
@@ -191,17 +196,17 @@ impl Meanings {
 
 #[derive(Clone, Debug, Default)]
 pub struct Symbol {
-    /// A hash of [`KEY_BITS`] that the symbol has in every index, or 0 if it is local.
+    /// A hash of [`KEY_BITS`] bits that identifies the symbol across indexes; 0 for a local symbol.
     pub key: u32,
     /// Markdown without NUL. It is empty if the first defining file stores the text.
     pub hover: String,
     pub defining_files: Vec<u32>,
-    /// The other files with the symbol.
+    /// The files that refer to the symbol without defining it.
     pub using_files: Vec<u32>,
     pub implementations: Vec<u32>,
 }
 
-/// Symbols by column, which compresses better.
+/// Symbols in a columnar layout, which compresses better.
 #[derive(Message)]
 pub struct SymbolBlock {
     #[prost(uint32, repeated, tag = "1")]
@@ -212,7 +217,7 @@ pub struct SymbolBlock {
     /// The lengths of the three lists of each symbol.
     #[prost(uint32, repeated, tag = "3")]
     lengths: Vec<u32>,
-    /// The entries of these lists, each as its difference to the one before.
+    /// The entries of all lists, each as the difference from the previous entry.
     #[prost(sint32, repeated, tag = "4")]
     entries: Vec<i32>,
 }

@@ -1,8 +1,9 @@
 //! Converts SCIP indexes into the compact blocks that the catalog stores.
 //!
-//! Positions are not stored. A file is a sequence of [`words`], and most words mean the same as the
-//! last word with the same text, so only the changes are stored. Reading them needs the file's
-//! content, which is why an index applies to a file for as long as its path and content stay.
+//! Positions are not stored. A file is a sequence of [`words`], and most words refer to the same
+//! symbols as the previous word with the same text, so only the exceptions are stored. Decoding
+//! needs the file's content, so an index applies to a file as long as its path and content are
+//! unchanged.
 
 mod build;
 mod fields;

@@ -16,7 +16,7 @@ pub fn words(text: &str) -> impl Iterator<Item = Range<usize>> {
     })
 }
 
-/// What an indexer counts in a line.
+/// The unit in which an indexer counts columns.
 #[derive(Clone, Copy, Debug)]
 pub enum Unit {
     Byte,
@@ -34,7 +34,7 @@ impl Unit {
     }
 }
 
-/// The word at a range of an indexer.
+/// The result of looking up the word at a range that an indexer has reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Located {
     Word(usize),

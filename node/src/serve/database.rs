@@ -1,10 +1,11 @@
 //! The PostgreSQL lock of a server without a cluster. Two such servers would fetch, index and
-//! remove the same repositories, each into its own index, so the second one does not start. A
+//! remove the same repositories, each into its own index, so the second server does not start. A
 //! SQLite file is locked with the server's folders.
 //!
-//! The server that holds the database increments a counter in it. Clocks are not compared: another
-//! server takes the database after it has seen the same count for a while. The same server restarts
-//! without that wait, as its data folder was locked until the earlier process ended.
+//! The server that holds the lock increments a counter in the database. Clocks are not compared:
+//! another server takes the lock after it has seen the same count for a while. A restart of the
+//! same server skips that wait, because the lock on its data folder proves that the earlier process
+//! has ended.
 
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use crate::config::Config;
 use crate::starting::Starting;
 use crate::stop::Stop;
 
-/// Interval of increments.
+/// Interval at which the holder increments the counter.
 const COUNT_EVERY: Duration = Duration::from_secs(2);
 /// Interval at which a waiting server reads the counter.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -1,7 +1,7 @@
 //! The folders of a server: marked with its identity, and locked while it runs.
 //!
 //! A server deletes leftovers in its folders. So it refuses folders that another server has marked,
-//! and those with files of other programs. A SQLite file is locked, too, either for one server or
+//! and folders with files of other programs. A SQLite file is locked, too, either for one server or
 //! for the nodes of one cluster.
 
 use std::collections::BTreeSet;
@@ -27,14 +27,14 @@ const LOCK_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, thiserror::Error)]
 pub enum FolderError {
-    /// The folder has no mark, and contains files of something else.
+    /// The folder has no mark, and contains files of another program.
     #[error(
         "{path} belongs to something else: it has {found}; choose another with {setting}, or create an empty file \
          {mark} if this server is to use it as well"
     )]
     Foreign {
         path: PathBuf,
-        /// Name of one of these files.
+        /// Name of one of the foreign files.
         found: String,
         /// Name of the setting with the path.
         setting: &'static str,
@@ -113,7 +113,7 @@ impl FolderLocks {
             .await
     }
 
-    /// Returns the identity of the server, which its marks keep.
+    /// Returns the identity of the server, which is stored in the marks of its folders.
     pub fn server(&self) -> Uuid {
         self.server
     }
@@ -167,7 +167,7 @@ fn take_all(folders: &[Folder]) -> Result<FolderLocks, FolderError> {
             folder.check(&data)?;
         }
     }
-    // On a full disk, folders may have no mark to read an identity from.
+    // On a full disk the marks may be missing, so begin with a random identity.
     let mut taken = FolderLocks { files: Vec::new(), server: Uuid::new_v4() };
     let mut owner = None;
     known.clear();
@@ -232,7 +232,7 @@ impl Folder {
         Ok((metadata.dev(), metadata.ino()))
     }
 
-    /// Fails if the folder has no mark and contains files of something else.
+    /// Fails if the folder has no mark and contains files of another program.
     fn check(&self, data: &Path) -> Result<(), FolderError> {
         let mark = self.path.join(MARK);
         if mark.try_exists().map_err(self.io())? {
@@ -285,7 +285,7 @@ impl Folder {
         other.map(|name| format!("{CREDENTIALS}/{name}"))
     }
 
-    /// Returns the name of a file that shows that an unmarked folder belongs to something else.
+    /// Returns the name of a file that shows that an unmarked folder belongs to another program.
     fn foreign_file(&self, data: &Path) -> io::Result<Option<String>> {
         if self.purpose == Purpose::Data {
             let is_other = server_file::is_other(&self.path);
@@ -309,8 +309,8 @@ impl Folder {
         let is_ours = match self.purpose {
             Purpose::Data => true,
             Purpose::Index => {
-                // Creating an index begins with an empty lock file, so it may be all that a crash
-                // has left.
+                // An index is created with an empty lock file first, so a crash may have left only
+                // that file.
                 let is_begun = |name: &String| {
                     let is_empty =
                         || fs::metadata(self.path.join(name)).is_ok_and(|m| m.len() == 0);

@@ -38,7 +38,8 @@ pub struct Listening {
 }
 
 impl Ports {
-    /// Starts to listen. Until [`Self::serve`], requests are answered with the status of the start.
+    /// Starts to listen. Until [`Self::serve`] is called, requests are answered with the startup
+    /// status.
     pub async fn open(
         config: &Config,
         tls: Option<Arc<Tls>>,
@@ -78,7 +79,8 @@ impl Ports {
         Ok((ports, Listening { api, operations, last }))
     }
 
-    /// Replaces the routes of the start with those of the opened node, and returns the API's.
+    /// Replaces the startup routes with the routes of the opened node, and returns the API's
+    /// router.
     pub fn serve(&self, state: &Arc<AppState>) -> Router {
         let router = web::router(Arc::clone(state));
         self.api.send_modify(|served| *served = router.clone());

@@ -22,8 +22,8 @@ const SEARCH_BUCKETS: [f64; 14] =
 const INDEXING_BUCKETS: [f64; 12] =
     [0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0, 300.0, 1200.0, 3600.0];
 
-/// The common outcomes of a fetch, which are exported from the start. Others appear when they first
-/// occur.
+/// The common outcomes of a fetch, which are exported from the start. Other outcomes appear when
+/// they first occur.
 const GIT_OUTCOMES: [&str; 6] = [
     "succeeded",
     "authentication-required",

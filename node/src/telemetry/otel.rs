@@ -27,7 +27,6 @@ pub enum Protocol {
 
 #[derive(Clone, Debug)]
 pub struct ExporterConfig {
-    /// URL of the collector.
     pub address: String,
     pub protocol: Protocol,
     pub timeout: Duration,
@@ -91,7 +90,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
         (self.read)(name).map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
     }
 
-    /// Returns the name and value of the variable for traces, or else of the general one.
+    /// Returns the name and value of the trace-specific variable, or else of the general variable.
     fn of_traces(&self, what: &str) -> Option<(String, String)> {
         let names = ["TRACES_", ""].map(|signal| format!("OTEL_EXPORTER_OTLP_{signal}{what}"));
         names.into_iter().find_map(|name| self.get(&name).map(|value| (name, value)))
@@ -123,7 +122,8 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
         value != "none"
     }
 
-    /// Returns the URL for traces. Unlike the general URL, it is used without an added path.
+    /// Returns the trace-specific endpoint. Unlike the general endpoint, it is used without appending
+    /// a path.
     fn endpoint(&mut self) -> Option<Url> {
         const NAME: &str = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
         let value = self.get(NAME)?;
@@ -215,7 +215,8 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
         })
     }
 
-    /// Variables take precedence over the configuration.
+    /// Returns the resource attributes. Environment variables take precedence over the
+    /// configuration.
     fn resource(&mut self, config: &Config) -> BTreeMap<String, String> {
         const NAME: &str = "OTEL_RESOURCE_ATTRIBUTES";
         let own = [

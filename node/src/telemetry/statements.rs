@@ -11,7 +11,7 @@ use tracing::{Event, Metadata, Subscriber};
 use tracing_subscriber::Layer;
 use tracing_subscriber::layer;
 
-/// Target of these events.
+/// The `tracing` target of the events of `sqlx`.
 const TARGET: &str = "sqlx::query";
 
 #[derive(Debug)]

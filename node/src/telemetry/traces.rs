@@ -165,8 +165,8 @@ pub fn is_logged(metadata: &Metadata<'_>) -> bool {
     !metadata.is_span() || *metadata.level() <= Level::INFO
 }
 
-/// Returns the value of `otel.kind` for spans that handle a call. `None` without traces, as the log
-/// would show it.
+/// Returns the value of `otel.kind` for spans that handle a call. Returns `None` if traces are off,
+/// so that the field does not appear in the log.
 pub fn server() -> Option<&'static str> {
     is_on().then_some("server")
 }

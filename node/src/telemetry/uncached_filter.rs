@@ -11,7 +11,8 @@ use tracing::{Event, Metadata};
 use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::layer::{Context, Filter};
 
-/// A filter that is evaluated for each log line and span, except for those that it always rejects.
+/// A filter that is evaluated for each log line and span, unless it rejects their call site
+/// altogether.
 #[derive(Debug)]
 pub struct UncachedFilter<F>(pub F);
 

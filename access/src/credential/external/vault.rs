@@ -30,9 +30,10 @@ pub struct VaultSettings {
 
 #[derive(Clone, Debug)]
 pub enum VaultLogin {
-    /// A token, which is renewed.
+    /// A token, which this server renews.
     Token(Secret),
-    /// File with a token. It is read at each sign-in, so that a replaced token is used once Vault refuses the old one.
+    /// File with a token. The file is read at each sign-in, so that a replaced token is used once Vault refuses the old
+    /// token.
     TokenFile(PathBuf),
     AppRole {
         mount: String,
@@ -88,7 +89,7 @@ impl Vault {
         super::field_of(&read.map_err(|error| reason(&error))?, field)
     }
 
-    /// Returns a client that has signed in, and signs in again if the current one is `refused`.
+    /// Returns a client that has signed in. Signs in again if the current session is the one in `refused`.
     async fn session(&self, refused: Option<&VaultSession>) -> Result<VaultSession, String> {
         let mut session = self.session.lock().await;
         let is_refused =

@@ -19,7 +19,7 @@ const NAMES: [&str; 4] = ["payments/api", "payments/web", "search/api", "search/
 const ROLES: [&str; 2] = ["developer", "lead"];
 const GROUPS: [&str; 2] = ["payments", "search"];
 
-/// No topic, one that policies mention, one that is also a group, and both.
+/// Lists of topics: empty, a topic that policies mention, a topic that is also a group's name, and both topics.
 static TOPICS: LazyLock<[Vec<String>; 4]> = LazyLock::new(|| {
     let topics = |all: &[&str]| all.iter().map(|topic| (*topic).to_owned()).collect();
     [topics(&[]), topics(&["secret"]), topics(&["payments"]), topics(&["payments", "secret"])]

@@ -1,4 +1,4 @@
-//! Prints related results: the answer to a question, or the best partial matches after few matches.
+//! Prints related results: the answer to a question, or the best partial matches if a search has few exact matches.
 
 use std::io::{self, Write};
 
@@ -10,7 +10,7 @@ use crate::cli::listing::Listing;
 use crate::cli::terminal::{paint, use_colors};
 use crate::cli::{CommandError, Exit};
 
-/// Maximum number of related results after matches, which should stay on the screen.
+/// Maximum number of related results after the matches. It is small, so that the matches stay on the screen.
 const MAX_AFTER_MATCHES: usize = 3;
 /// Number of results for a question without `--limit` and `count:`.
 const DEFAULT_RESULTS: u64 = 10;

@@ -1,8 +1,8 @@
-//! Finds issues that were deleted or transferred. As no list shows them, the list of all issues is
-//! compared with the index, and the forge is asked about each missing one.
+//! Finds issues that were deleted or transferred. Forges do not list such issues, so the list of
+//! all issues is compared with the index, and the forge is asked about each missing issue.
 //!
-//! If a forge reports the number of its issues, this happens when the index has more. Otherwise it
-//! happens with each change, or every hour; for long lists less often.
+//! If a forge reports the number of its issues, the comparison runs when the index has more issues
+//! than that. Otherwise it runs after each change or once an hour, and less often for long lists.
 
 use std::collections::BTreeMap;
 
@@ -15,13 +15,13 @@ use super::{Cursor, IssueSource};
 
 /// Missing issues to confirm individually before progress is saved.
 const MAX_CONFIRMED: usize = 1_000;
-/// Lists up to this number of pages are read with each change. Longer ones are read at most once in
-/// as many minutes as they have pages.
+/// A list of up to this many pages is read after each change. A longer list of `n` pages is read at
+/// most once in `n` minutes.
 const FEW_PAGES: u32 = 10;
-/// Seconds between readings while nothing changes.
+/// Interval at which the list is read while nothing changes.
 pub(super) const QUIET_INTERVAL_SECONDS: i64 = 3600;
 
-/// Time and length of the last reading, and the state of an unfinished one.
+/// Time and length of the last reading of the list, and the progress of an unfinished reading.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Inventory {
