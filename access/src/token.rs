@@ -25,7 +25,7 @@ pub const TOKEN_PREFIX: &str = "aet_";
 const ID_LENGTH: usize = 32;
 /// Length of a secret: 256 bits in base64.
 const SECRET_LENGTH: usize = 43;
-/// Longest description, in characters.
+/// Maximum length of a token's description, in characters.
 pub const MAX_DESCRIPTION: usize = 200;
 
 /// A token as stored in the catalog, without its secret.

@@ -27,7 +27,7 @@ pub enum CredentialError {
 }
 
 impl CredentialError {
-    /// Returns a stable error code for programs.
+    /// Returns a stable, machine-readable error code.
     pub fn code(&self) -> &'static str {
         match self {
             Self::NotFound(_) => "credential-not-found",

@@ -23,7 +23,6 @@ const MAGIC: &[u8; 8] = b"aecred\x00\x01";
 const KEY_ID: usize = 4;
 const HEADER: usize = MAGIC.len() + KEY_ID + NONCE_LEN;
 const MIN_KEY_BYTES: usize = 32;
-/// Maximum number of keys in a file.
 const MAX_KEYS: usize = 16;
 
 /// Encryption keys: the first one encrypts, and all of them decrypt.

@@ -16,7 +16,7 @@ pub enum SignInError {
     /// The provider returned an OAuth 2.0 error: the person refused, the code expired, or the client secret is wrong.
     #[error("the provider refused the sign-in: {code}{}", in_brackets(.description))]
     Refused {
-        /// Error code, such as `access_denied`.
+        /// OAuth 2.0 error code, such as `access_denied`.
         code: String,
         /// The provider's explanation; may be empty.
         description: String,

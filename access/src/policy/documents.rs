@@ -12,11 +12,9 @@ use super::error::{Finding, PolicyError, position};
 use super::impossible;
 use super::sets::{self, MAX_SETS};
 
-/// Maximum number of documents in a set.
 pub const MAX_DOCUMENTS: usize = 500;
 /// Largest size of all documents in a set with their ids, in bytes.
 pub const MAX_BYTES: usize = 512 * 1024;
-/// Maximum number of policies in a set.
 pub const MAX_POLICIES: usize = 1_000;
 /// Deepest nesting of a policy's expression, in which each operator of a chain such as `a || b || c` counts. Cedar
 /// recurses over the expression, on the stack of the thread that requests a decision.

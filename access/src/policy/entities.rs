@@ -75,7 +75,7 @@ impl EntityTypes {
             .map_err(PolicyError::internal)?;
         Ok(Principal {
             uid: user,
-            // `Entities::from_entities` first searches for cycles, which takes longer than all other steps.
+            // Avoids `Entities::from_entities`, whose search for cycles takes longer than all other steps.
             entities: Entities::empty()
                 .add_entities([entity], None)
                 .map_err(PolicyError::internal)?,

@@ -8,7 +8,7 @@ use crate::audit::Digest;
 /// Minimum length, in characters.
 const MIN_LENGTH: usize = 32;
 
-/// The administrator token, stored as its SHA-256.
+/// Holds only the SHA-256 of the token.
 #[derive(Clone)]
 pub struct AdministratorToken([u8; 32]);
 

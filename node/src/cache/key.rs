@@ -24,7 +24,6 @@ pub type Digest = [u8; SHA256_OUTPUT_LEN];
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Key {
     pub kind: Kind,
-    /// Digest of everything that the value depends on.
     pub digest: Digest,
 }
 

@@ -70,7 +70,6 @@ enum Connection {
 enum Failure {
     /// The server responded with an error.
     Refused(RedisError),
-    /// The server did not respond.
     Lost(String),
 }
 

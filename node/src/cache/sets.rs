@@ -9,7 +9,6 @@ use parking_lot::Mutex;
 
 use super::key::{Digest, Digester};
 
-/// Number of sets whose digests are kept.
 const MAX_SETS: usize = 256;
 /// Size limit of a set. Digesting a larger one would take longer than the cache saves.
 const MAX_REPOSITORIES: usize = 100_000;

@@ -72,7 +72,6 @@ pub fn redraw(before: &str, now: &str) -> io::Result<()> {
     out.flush()
 }
 
-/// Formats the status for a person.
 pub fn table(status: &ClusterStatus) -> String {
     let mut text = String::new();
     let raft = &status.raft;

@@ -1,4 +1,5 @@
-//! `aeterna cluster dev`: real node processes on loopback, one SQLite file, one folder of cold storage.
+//! `aeterna cluster dev`: runs several node processes on loopback, which share a SQLite file and a folder of cold
+//! storage.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -20,7 +21,6 @@ use super::{CommandError, Exit};
 use crate::files::write_durably;
 use crate::serve::{FolderLocks, SERVER_FILE, ServerFacts, is_other_server_file};
 
-/// Time limit for a node's start.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SHOW_EVERY: Duration = Duration::from_secs(1);

@@ -6,7 +6,6 @@ use super::terminal::print_table;
 use super::{CommandError, Exit};
 use crate::help::{self, PAGES};
 
-/// Prints a page, or lists all pages.
 pub fn run(page: Option<&str>) -> Result<Exit, CommandError> {
     let Some(name) = page else {
         let rows = PAGES.iter().map(|page| [page.name, page.title()].map(str::to_owned));

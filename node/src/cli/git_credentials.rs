@@ -17,7 +17,7 @@ use crate::api::credentials::{
     CredentialTested, RotateRequest, SecretSource,
 };
 
-/// Maximum size in bytes of a secret or a related file.
+/// Maximum size of a secret, or of a file such as `known_hosts`.
 const MAX_BYTES: u64 = 64 << 10;
 
 pub async fn run(args: &CredentialArgs) -> Result<Exit, CommandError> {

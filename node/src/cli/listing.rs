@@ -26,7 +26,7 @@ pub struct Listing {
     is_full: bool,
     /// Type of the first result.
     kind: Option<ResultType>,
-    /// Repositories of the paths that were printed without a repository.
+    /// Repositories of the results in `Form::Vimgrep`, which prints paths without their repository.
     repositories: BTreeSet<String>,
     cut: TruncatedFiles,
 }

@@ -11,7 +11,7 @@ use super::{CommandError, Exit};
 use super::{client_config, credentials};
 use crate::api::access::{LoginPoll, LoginSession, LoginStarted, Me};
 
-/// Signs in through the server's identity provider. Later commands use that server.
+/// Signs in through the server's identity provider, and makes that server the default for later commands.
 pub async fn login(args: &LoginArgs) -> Result<Exit, CommandError> {
     let server = &args.server.server;
     let client = Client::new(server)?;

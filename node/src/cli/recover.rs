@@ -76,7 +76,6 @@ async fn by_running_node(args: &ClusterRecoverArgs) -> Result<Exit, CommandError
     Ok(Exit::Success)
 }
 
-/// Asks for confirmation on the terminal.
 fn confirm() -> Result<bool, CommandError> {
     if !io::stdin().is_terminal() {
         return Err(CommandError::Other("no terminal to confirm on; add `--yes`".to_owned()));

@@ -81,7 +81,6 @@ async fn post<T: serde::de::DeserializeOwned>(
     Ok(client.json(client.request(Method::POST, &path(rest)).json(&body)).await?)
 }
 
-/// Prints a response as JSON or as text.
 fn show<T: serde::Serialize>(
     as_json: bool,
     answer: &T,

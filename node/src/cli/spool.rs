@@ -20,7 +20,6 @@ pub struct SpooledAnswer {
     body: SpooledTempFile,
     /// All fields except the results.
     pub rest: SearchAnswer,
-    /// Number of results.
     pub results: u64,
 }
 

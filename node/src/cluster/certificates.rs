@@ -29,7 +29,7 @@ use crate::config::Config;
 
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 const HANDSHAKE: Duration = Duration::from_secs(5);
-/// Limit of concurrent handshakes.
+/// Maximum number of concurrent TLS handshakes.
 const HANDSHAKES: usize = 256;
 /// Pause after a failed accept, such as for a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -135,7 +135,6 @@ pub async fn follow(certificates: Weak<NodeCertificates>, peers: Weak<Peers>, co
     }
 }
 
-/// The parsed certificate files.
 struct Parsed {
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,

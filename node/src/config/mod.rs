@@ -35,7 +35,6 @@ const OTHER_VARIABLES: &[&str] = &[
     "AETERNA_SEED",
 ];
 
-/// Where a value came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
     Default,

@@ -28,7 +28,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a node reserves a connection. The node extends the lease after a quarter of this time.
 /// If the node crashes, another node takes over when the lease expires.
 const LEASE: Duration = Duration::from_secs(300);
-/// Limit of concurrent queries of forges.
 const MAX_CONCURRENT_SCANS: usize = 4;
 /// First and longest pause after failures.
 pub(super) const RETRIES: (Duration, Duration) =

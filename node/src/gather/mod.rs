@@ -38,9 +38,9 @@ use crate::api::result::unite_results;
 use crate::cluster::Cluster;
 use crate::first_pages::FirstPages;
 
-/// Ranked documents per call of the output.
+/// Maximum number of results in a batch that is sent to the output.
 const BATCH: usize = 64;
-/// Bytes of results per call of the output; a single result may be larger.
+/// Maximum size of such a batch; a single result may be larger.
 const BATCH_BYTES: usize = 256 << 10;
 /// Extra time for a node beyond the search's deadline, to format and transfer its results.
 const DEADLINE_SLACK: Duration = Duration::from_secs(2);
@@ -86,7 +86,6 @@ pub enum PartFailure {
 }
 
 impl PartFailure {
-    /// Returns the label for metrics.
     fn outcome(&self) -> &'static str {
         match self {
             Self::Refused(_) => "refused",
@@ -191,7 +190,6 @@ fn shed(cluster: &Arc<Cluster>, plan: &Plan) -> Result<(), GatherError> {
     Ok(())
 }
 
-/// A search over several nodes.
 struct Gathering<'a> {
     access: &'a Arc<Access>,
     pages: &'a Arc<FirstPages>,

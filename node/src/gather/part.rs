@@ -172,7 +172,6 @@ struct PartOutput {
     more: Mutex<mpsc::Receiver<()>>,
     /// Warnings about this node's copies of shards.
     skipped: Vec<Skipped>,
-    /// Messages to be sent next.
     held: Mutex<Vec<Message>>,
     /// Time of the last progress message.
     progress: Mutex<Instant>,

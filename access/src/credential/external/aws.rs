@@ -11,7 +11,7 @@ use tokio::sync::OnceCell;
 
 use crate::token::Secret;
 
-/// Deadline of a request with all its retries.
+/// Time limit of a request, including all its retries.
 const DEADLINE: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
