@@ -39,9 +39,9 @@ struct TokenResponse {
 enum TokenState {
     Token(Secret),
     /// Another node is requesting the token.
-    Asked,
+    Pending,
     /// This node must request the token, with this credential.
-    Mine(Box<Credential>),
+    Claimed(Box<Credential>),
 }
 
 impl IdentityStore {
@@ -50,8 +50,8 @@ impl IdentityStore {
         for _ in 0..MAX_POLLS {
             match self.claim(id).await.map_err(|error| error.to_string())? {
                 TokenState::Token(token) => return Ok(token),
-                TokenState::Asked => tokio::time::sleep(POLL_INTERVAL).await,
-                TokenState::Mine(credential) => return self.refresh(&credential).await,
+                TokenState::Pending => tokio::time::sleep(POLL_INTERVAL).await,
+                TokenState::Claimed(credential) => return self.refresh(&credential).await,
             }
         }
         Err("another node has not finished its exchange".to_owned())
@@ -61,7 +61,7 @@ impl IdentityStore {
         let look = |one: &Credential| match &one.exchanged {
             Some(SharedToken { until, .. }) if *until <= OffsetDateTime::now_utc() => None,
             Some(SharedToken { token: Some(token), .. }) => Some(TokenState::Token(token.clone())),
-            Some(SharedToken { token: None, .. }) => Some(TokenState::Asked),
+            Some(SharedToken { token: None, .. }) => Some(TokenState::Pending),
             None => None,
         };
         let newest = self.newest().await?;
@@ -75,7 +75,7 @@ impl IdentityStore {
             Ok(look(one).unwrap_or_else(|| {
                 let until = OffsetDateTime::now_utc() + CLAIM_TIMEOUT;
                 one.exchanged = Some(SharedToken { token: None, until });
-                TokenState::Mine(Box::new(one.clone()))
+                TokenState::Claimed(Box::new(one.clone()))
             }))
         })
         .await

@@ -6,7 +6,7 @@ use reqwest::{Client, RequestBuilder, Response};
 use url::Url;
 
 /// Maximum number of requests in one sign-in; a guard against redirect loops.
-const MOST_STEPS: usize = 20;
+const MAX_STEPS: usize = 20;
 
 pub struct Browser {
     client: Client,
@@ -36,7 +36,7 @@ impl Browser {
     pub async fn sign_in(&mut self, start: Url, name: &str) -> Url {
         let mut url = start;
         let mut request = self.client.get(url.clone());
-        for _ in 0..MOST_STEPS {
+        for _ in 0..MAX_STEPS {
             let response = self.send(&url, request).await;
             if let Some(location) = response.headers().get(LOCATION) {
                 url = url.join(location.to_str().unwrap()).unwrap();
@@ -53,7 +53,7 @@ impl Browser {
             url = form.action;
             request = self.client.post(url.clone()).form(&form.fields);
         }
-        panic!("no end after {MOST_STEPS} steps, at {url}");
+        panic!("no end after {MAX_STEPS} steps, at {url}");
     }
 
     async fn send(&mut self, url: &Url, request: RequestBuilder) -> Response {

@@ -81,9 +81,9 @@ impl<T> Default for SetDigests<T> {
 impl<T> SetDigests<T> {
     /// Returns the digest of a set, computing it at the first use.
     fn of(&self, set: &Arc<T>, digest: impl FnOnce(&T) -> Digest) -> Digest {
-        let is_it = |(known, _): &&(Weak<T>, Digest)| known.as_ptr() == Arc::as_ptr(set);
+        let is_same_set = |(known, _): &&(Weak<T>, Digest)| known.as_ptr() == Arc::as_ptr(set);
         // While a `Weak` exists, its address is not reused.
-        if let Some((_, digest)) = self.0.lock().iter().find(is_it) {
+        if let Some((_, digest)) = self.0.lock().iter().find(is_same_set) {
             return *digest;
         }
         let digest = digest(set);

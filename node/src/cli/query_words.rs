@@ -94,12 +94,12 @@ fn kind(text: &str, after_word: bool, search: &mut Command) -> Result<Kind, clap
         return Ok(Kind::Word);
     }
     // `-type` and `-exact` exclude these words, although flags have the same names.
-    let is_it = |flag: &Arg| {
+    let is_ambiguous = |flag: &Arg| {
         flag.get_long() == Some(rest)
             && !is_of_ripgrep(flag)
             && flag.get_help_heading() != Some(QUESTIONS)
     };
-    if search.get_arguments().any(is_it) {
+    if search.get_arguments().any(is_ambiguous) {
         let message = format!(
             "`-{rest}` has one dash: write `--{rest}` for the flag, or `NOT {rest}` to exclude the word"
         );

@@ -179,8 +179,8 @@ impl Search<'_> {
         let mut cursor = args.cursor.clone();
         let wants_all = wants_all(typed, limit);
         // Phrase matches are preferred only for a person; a script gets every line with one of the words.
-        let is_read = listing.is_for_people() && cursor.is_none() && !is_about;
-        let (mut query, apart) = match is_read {
+        let is_for_people = listing.is_for_people() && cursor.is_none() && !is_about;
+        let (mut query, apart) = match is_for_people {
             true => self.together(typed).await?,
             false => (typed.to_owned(), None),
         };
@@ -209,7 +209,7 @@ impl Search<'_> {
             if cursor.is_some() && wants_more && found.results > 0 {
                 continue;
             }
-            let (shown, is_read) = (listing.shown(), listing.is_for_people());
+            let (shown, is_for_people) = (listing.shown(), listing.is_for_people());
             let has_more = cursor.is_some() && !wants_all;
             let count = found.rest.stats.document_count;
             listing.end(&query, count, has_more)?;
@@ -223,7 +223,7 @@ impl Search<'_> {
                 }
             }
             self.related(&related, shown > 0)?;
-            if is_read && args.cursor.is_none() {
+            if is_for_people && args.cursor.is_none() {
                 others(client, typed, shown == 0).await;
             }
             return Ok(ended(shown > 0, is_cut));

@@ -121,7 +121,7 @@ impl Opening {
             Arc::clone(&adapter),
             Arc::clone(&peers) as _,
         );
-        let (saved_version, lacks_saved) =
+        let (saved_version, saved_map_error) =
             match saved_map::read(&self.folder, &self.claimed.claim, self.claimed.incarnation) {
                 Ok(map) => {
                     let version = map.version();
@@ -156,7 +156,7 @@ impl Opening {
             data: config.data.clone(),
             folder: self.folder,
             saved_version,
-            lacks_saved,
+            saved_map_error,
             grpc,
             constant_facts: facts,
             draining: false.into(),
@@ -167,7 +167,7 @@ impl Opening {
             guard,
             router,
             supervisor,
-            knows_whom_to_ask: false.into(),
+            had_complete_routing: false.into(),
             joined: Instant::now(),
             disk_high_percent: config.disk_high_percent,
             disk_critical_percent: config.disk_critical_percent,

@@ -75,7 +75,7 @@ const MAP_WARNING_AFTER: Duration = Duration::from_secs(15);
 /// How long gossip remembers dead nodes.
 const GOSSIP_GRACE: Duration = Duration::from_secs(600);
 /// How long adding a repository waits for a shard that is served.
-const FIRST_SHARD: Duration = Duration::from_secs(15);
+const FIRST_SHARD_TIMEOUT: Duration = Duration::from_secs(15);
 const FIRST_SHARD_PAUSE: Duration = Duration::from_millis(100);
 /// Maximum number of random ids that are tried for a new repository, in search of an id whose shard
 /// is served.
@@ -151,7 +151,7 @@ pub struct Cluster {
     /// Version of the shard map that was on the disk at the start; 0 for none.
     saved_version: u64,
     /// Why there was no usable map on the disk.
-    lacks_saved: Option<String>,
+    saved_map_error: Option<String>,
     grpc: SocketAddr,
     constant_facts: Facts,
     draining: AtomicBool,
@@ -162,7 +162,7 @@ pub struct Cluster {
     guard: Arc<Guard>,
     router: Arc<Router>,
     supervisor: Supervisor,
-    knows_whom_to_ask: AtomicBool,
+    had_complete_routing: AtomicBool,
     joined: Instant,
     disk_high_percent: u64,
     disk_critical_percent: u64,
@@ -269,19 +269,19 @@ impl Cluster {
     /// searches would miss shards of other nodes. Returns true after [`GOSSIP_WAIT`] in any case,
     /// as nodes that have not gossiped by then are not running.
     pub fn has_complete_routing(&self) -> bool {
-        if self.knows_whom_to_ask.load(Ordering::Acquire) {
+        if self.had_complete_routing.load(Ordering::Acquire) {
             return true;
         }
         let plan = self.router.plan_search();
         let is_down = |(_, why): &(ShardId, Unavailable)| matches!(why, Unavailable::Down(_));
         // The map saved on this disk may be older than those of the other nodes.
         let is_newest = plan.map_version >= self.router.newest_gossiped_version();
-        let knows = is_newest && !self.is_cut_off() && plan.unavailable.iter().all(is_down)
+        let is_complete = is_newest && !self.is_cut_off() && plan.unavailable.iter().all(is_down)
             || self.joined.elapsed() >= GOSSIP_WAIT;
-        if knows {
-            self.knows_whom_to_ask.store(true, Ordering::Release);
+        if is_complete {
+            self.had_complete_routing.store(true, Ordering::Release);
         }
-        knows
+        is_complete
     }
 
     /// Returns whether the shard map names other nodes, and none of them gossips.
@@ -318,7 +318,7 @@ impl Cluster {
                  bucket or `cold_storage.prefix` of its own, a database of its own, and empty disks. A map \
                  that was kept from before the start would do, but {}",
                 time_of(*made_at),
-                self.lacks_saved.as_deref().unwrap_or("it is empty")
+                self.saved_map_error.as_deref().unwrap_or("it is empty")
             )
         })
     }
@@ -375,9 +375,9 @@ impl Cluster {
     }
 
     /// Returns an id for a new repository whose shard is served. A new cluster serves no shard in
-    /// its first seconds, so this waits up to [`FIRST_SHARD`].
+    /// its first seconds, so this waits up to [`FIRST_SHARD_TIMEOUT`].
     pub async fn location_for_new(&self) -> (RepositoryId, Location) {
-        let until = Instant::now() + FIRST_SHARD;
+        let until = Instant::now() + FIRST_SHARD_TIMEOUT;
         loop {
             let (id, place, is_served) = self.try_place();
             if is_served || Instant::now() >= until {

@@ -60,10 +60,7 @@ pub enum RecoverError {
     #[error(
         "{by} has already recovered the group (recovery {number}): start this node as usual, and it joins"
     )]
-    Done {
-        by: String,
-        number: u32,
-    },
+    Done { by: String, number: u32 },
     #[error("the catalog, which has the epochs of shards: {0}")]
     Catalog(#[from] aeterna_repo::catalog::CatalogError),
 }

@@ -440,14 +440,15 @@ impl Cluster {
             ));
         }
         certificates::warnings().into_iter().for_each(&mut yellow);
-        let troubles = [self.uploads_waiting(), self.cold_storage_warning(), self.clocks_off()];
+        let troubles =
+            [self.uploads_waiting(), self.cold_storage_warning(), self.clock_skew_warning()];
         troubles.into_iter().flatten().for_each(yellow);
         (health, reasons)
     }
 
     /// Returns a warning about nodes whose clocks differ too much: they refuse each other's gossip,
     /// and count as dead to each other.
-    fn clocks_off(&self) -> Option<String> {
+    fn clock_skew_warning(&self) -> Option<String> {
         let from: Vec<String> =
             self.membership.counters().clocks_off.iter().map(ToString::to_string).collect();
         (!from.is_empty()).then(|| {

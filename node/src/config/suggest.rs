@@ -1,9 +1,8 @@
 //! Suggests known names for a mistyped one.
 
 /// Minimum similarity of a suggestion, from 0 to 1.
-const SIMILAR: f64 = 0.7;
-/// Maximum number of suggestions.
-const OFFERED: usize = 3;
+const MIN_SIMILARITY: f64 = 0.7;
+const MAX_SUGGESTIONS: usize = 3;
 
 /// Returns the names in `known` that are most similar to `name`, best first.
 pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
@@ -15,10 +14,10 @@ pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Vec<
             let part = strsim::jaro_winkler(&last(name), &last(candidate));
             (whole.max(part), candidate)
         })
-        .filter(|(score, _)| *score >= SIMILAR)
+        .filter(|(score, _)| *score >= MIN_SIMILARITY)
         .collect();
     scored.sort_by(|a, b| b.0.total_cmp(&a.0).then(a.1.cmp(b.1)));
-    scored.into_iter().take(OFFERED).map(|(_, candidate)| candidate).collect()
+    scored.into_iter().take(MAX_SUGGESTIONS).map(|(_, candidate)| candidate).collect()
 }
 
 /// Returns `; did you mean a, b?`, or an empty string if no name is similar.

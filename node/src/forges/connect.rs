@@ -66,11 +66,11 @@ impl Forges {
         let known = catalog.connections(Some(&caller.tenant)).await.map_err(ManagerError::from)?;
         let url = address.to_string();
         // Forges ignore the case of names, but URLs of lists are case-sensitive.
-        let is_it = |one: &Connection| match address.kind {
+        let is_same_forge = |one: &Connection| match address.kind {
             Kind::List => one.url == url,
             _ => one.url.eq_ignore_ascii_case(&url),
         };
-        let before = known.into_iter().find(is_it);
+        let before = known.into_iter().find(is_same_forge);
         let filter = request.filter.of(before.as_ref().map(filter_of).unwrap_or_default());
         let by_forge = request.permissions == Some(Permissions::Forge);
         if by_forge && !address.kind.reveals_readers() {
@@ -163,7 +163,7 @@ impl Forges {
         request: &ConnectRequest,
     ) -> Result<bool, ManagerError> {
         let known = self.manager.catalog().connections(Some(&caller.tenant)).await?;
-        let is_it = |one: &Connection| {
+        let is_same_forge = |one: &Connection| {
             let kind = one.kind.parse().unwrap_or(Kind::Gitea);
             let address = Address::below(&one.server_path, kind, &request.url, self.allow_http)
                 .map(|address| address.to_string());
@@ -174,7 +174,7 @@ impl Forges {
                     .permissions
                     .is_none_or(|one_of| one.by_forge == (one_of == Permissions::Forge))
         };
-        Ok(known.iter().any(is_it))
+        Ok(known.iter().any(is_same_forge))
     }
 
     /// Determines kind and address of the requested forge by querying it.

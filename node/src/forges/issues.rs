@@ -61,7 +61,8 @@ struct Cursor {
     /// Issues that changed after `since`, by key, with the time and a digest.
     seen: BTreeMap<u64, (i64, u64)>,
     /// Issues that were read because of a webhook, each with the id of the webhook's message.
-    told: BTreeMap<u64, Uuid>,
+    #[serde(rename = "told")]
+    notified: BTreeMap<u64, Uuid>,
     /// Names of labels and milestones, and the time of their query.
     names: Option<Names>,
     names_at: i64,
@@ -228,7 +229,7 @@ impl IssueSource {
     ) -> Result<(), ManagerError> {
         let catalog = self.forges.manager.catalog();
         // The cursor that lists these messages has been saved, so they can be deleted.
-        let known = std::mem::take(&mut cursor.told);
+        let known = std::mem::take(&mut cursor.notified);
         catalog.delete_issue_notifications(self.connection, &self.repository.id, &known).await?;
         for (key, message) in self.run_query().await? {
             if into.is_stopped() {
@@ -245,7 +246,7 @@ impl IssueSource {
                 self.remove(key, into)?;
                 cursor.seen.remove(&key);
             }
-            cursor.told.insert(key, message);
+            cursor.notified.insert(key, message);
         }
         Ok(())
     }
@@ -415,7 +416,7 @@ impl IssueSource {
             return Ok(true);
         }
         let notified = self.run_query().await?;
-        if notified.iter().any(|(key, message)| cursor.told.get(key) != Some(message)) {
+        if notified.iter().any(|(key, message)| cursor.notified.get(key) != Some(message)) {
             return Ok(true);
         }
         let is_known = |ticket: &ForgeTicket| {

@@ -58,18 +58,18 @@ impl<'a> MissingRepositories<'a> {
     pub(super) fn into_statuses(self) -> Vec<(Option<TrackedRepository>, RepositoryStatus)> {
         let private = self.all.iter().filter(|one| is_private(one)).count();
         // A list is edited by hand, so missing lines are intended.
-        let is_doubted = self.connection.kind != Kind::List.as_str()
+        let is_suspicious = self.connection.kind != Kind::List.as_str()
             && private >= SUSPICIOUS_COUNT
             && private * 2 >= self.private;
         let Self { connection, all, .. } = self;
-        let word = |known: TrackedRepository| {
-            let word = match is_doubted && is_private(&known) {
+        let status_of = |known: TrackedRepository| {
+            let status = match is_suspicious && is_private(&known) {
                 true => RepositoryStatus::unconfirmed(connection, &known.connected, doubt()),
                 false => RepositoryStatus::gone(connection, &known.connected),
             };
-            (Some(known), word)
+            (Some(known), status)
         };
-        all.into_iter().map(word).collect()
+        all.into_iter().map(status_of).collect()
     }
 }
 

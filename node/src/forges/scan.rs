@@ -33,7 +33,7 @@ const MAX_CONCURRENT_SCANS: usize = 4;
 pub(super) const RETRIES: (Duration, Duration) =
     (Duration::from_secs(10), Duration::from_secs(3600));
 /// How long read permissions from GitHub are cached, as it allows only 5,000 requests per hour.
-const READERS_OF_GITHUB: Duration = Duration::from_secs(3600);
+const GITHUB_READERS_TTL: Duration = Duration::from_secs(3600);
 /// Age after which no further push can get the same timestamp, with a margin for clock skew.
 const SETTLES_IN: time::Duration = time::Duration::seconds(20);
 /// Read permissions with the time of their query, by connection and the forge's repository id.
@@ -479,7 +479,7 @@ impl<'a> Scan<'a> {
 
     async fn readers(&self, listed: &ListedRepository) -> Result<Readers, ForgeError> {
         let lasts = match self.connection.kind == Kind::Github.as_str() {
-            true => READERS_OF_GITHUB,
+            true => GITHUB_READERS_TTL,
             false => Duration::ZERO,
         };
         let key = (self.connection.id, listed.id.clone());

@@ -18,11 +18,11 @@ use super::{
 };
 
 /// Limit of nodes that are asked for the same shards, one after another.
-const MOST_TRIES: usize = 4;
+const MAX_TRIES: usize = 4;
 /// Time limit for fetching a newer shard map.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which the search checks again whether a node is slow.
-const LOOK_AGAIN: Duration = Duration::from_millis(25);
+const SLOW_CHECK_INTERVAL: Duration = Duration::from_millis(25);
 
 /// A call to a node for its part of the search.
 pub struct Call {
@@ -300,7 +300,7 @@ impl Gathering<'_> {
     fn reassign(&mut self, source: usize, shards: &[u32], version: u64) -> Vec<u32> {
         let assignment = self.plan.assignments[source].clone();
         let is_late = Instant::now() >= self.until;
-        if shards.is_empty() || is_late || assignment.tried.len() + 1 >= MOST_TRIES {
+        if shards.is_empty() || is_late || assignment.tried.len() + 1 >= MAX_TRIES {
             return shards.to_vec();
         }
         let (mut assignments, mut left) = plan::replacements(self.cluster, &assignment, shards);
@@ -341,7 +341,7 @@ impl Gathering<'_> {
     fn hedge(&mut self, source: usize) {
         let responded = self.calls.iter().filter(|call| call.has_responded()).count();
         if self.calls[source].has_responded() || responded * 2 < self.calls.len() {
-            self.calls[source].slow_at = Some(Instant::now() + LOOK_AGAIN);
+            self.calls[source].slow_at = Some(Instant::now() + SLOW_CHECK_INTERVAL);
             return;
         }
         self.calls[source].slow_at = None;

@@ -337,7 +337,7 @@ impl Builder<'_, '_> {
 const NO_WORD: usize = usize::MAX;
 
 /// The number of a word, its symbol, and whether the word defines the symbol.
-type Found = (usize, Identity, bool);
+type WordSymbol = (usize, Identity, bool);
 
 /// Returns the occurrences of a document by word; `None` if the document was indexed from a
 /// different text.
@@ -345,7 +345,7 @@ fn occurrences(
     mut document: &[u8],
     positions: &Positions,
     file: u32,
-) -> io::Result<Option<Vec<Found>>> {
+) -> io::Result<Option<Vec<WordSymbol>>> {
     let (mut found, mut misplaced) = (Vec::new(), 0);
     while let Some(field) = fields::next(&mut document, MAX_ENTRY_BYTES)? {
         let (2, Field::Bytes(bytes)) = field else { continue };
