@@ -68,7 +68,7 @@ pub struct RepositoryInfo {
     pub name: String,
     /// Name of the default branch, without `refs/heads/`; `None` for an empty repository.
     pub default_branch: Option<String>,
-    /// Whether it is a fork.
+    /// Whether its forge reports it as a fork of another repository.
     pub fork: bool,
     /// Whether its owner archived it on the forge.
     pub archived: bool,
@@ -100,7 +100,7 @@ pub struct Part {
     pub whole: RepositoryId,
     /// Number of this part, from 0.
     pub number: u32,
-    /// Number of parts.
+    /// Total number of parts of the whole repository.
     pub of: u32,
 }
 
@@ -136,7 +136,7 @@ pub struct FileEntry {
     pub path: Vec<u8>,
     /// Object id of the entry.
     pub content: ContentId,
-    /// Kind of the entry.
+    /// Whether the entry is a file, a symbolic link or a submodule.
     pub kind: FileKind,
     /// Attributes that the repository sets for the path.
     pub attributes: PathAttributes,
@@ -196,9 +196,9 @@ pub enum OmitReason {
     Binary = 1,
     /// Larger than the configured limit.
     TooLarge = 2,
-    /// A symbolic link.
+    /// The entry is a symbolic link, whose target is not followed.
     Symlink = 3,
-    /// A submodule.
+    /// The entry is a submodule, whose files belong to another repository.
     Submodule = 4,
     /// A Git LFS pointer: the content is not in the repository.
     LfsPointer = 5,
@@ -215,7 +215,7 @@ pub enum OmitReason {
 }
 
 impl OmitReason {
-    /// Every reason.
+    /// All variants, for iteration and for [`Self::from_u8`].
     pub const ALL: [Self; 10] = [
         Self::Binary,
         Self::TooLarge,

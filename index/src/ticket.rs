@@ -6,24 +6,24 @@ use std::fmt::Write as _;
 use crate::document::RepositoryId;
 use crate::trigram::fold;
 
-/// Kind of a ticket.
+/// The kinds of forge content that are searched apart from code.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum TicketKind {
-    /// An issue.
+    /// An entry of the forge's issue tracker, selected by `type:issue`.
     #[default]
     Issue,
     /// A pull request, which some forges call a merge request.
     PullRequest,
-    /// A wiki page.
+    /// A page of a repository's wiki, selected by `type:wiki`.
     WikiPage,
-    /// A user account.
+    /// A person's account on the forge, selected by `type:user`.
     User,
     /// An organisation or group.
     Organisation,
 }
 
 impl TicketKind {
-    /// Every kind.
+    /// All variants, for iteration.
     pub const ALL: [Self; 5] =
         [Self::Issue, Self::PullRequest, Self::WikiPage, Self::User, Self::Organisation];
 
@@ -73,7 +73,7 @@ impl TicketKind {
 /// An issue, pull request, wiki page or account without its text.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ticket {
-    /// Kind of the ticket.
+    /// Determines the branch that stores the ticket, and the `type:` that finds it.
     pub kind: TicketKind,
     /// Number in its repository; wiki pages have none.
     pub number: Option<u64>,

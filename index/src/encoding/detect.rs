@@ -113,8 +113,8 @@ fn utf16_without_bom(content: &[u8], declared: Option<Encoding>) -> Option<(Stri
     is_one_script(&text).then_some((text, encoding))
 }
 
-/// Returns whether a character belongs in a text. Allowed control characters are those for lines, pages, terminals and
-/// the end of a DOS file. Private and unassigned code points are not allowed.
+/// Returns whether a character belongs in a text. Control characters are allowed only for layout, terminals and the
+/// end-of-file mark of DOS. Private and unassigned code points are not allowed.
 fn is_text_character(c: char) -> bool {
     match c {
         '\u{8}'..='\r' | '\u{1a}' | '\u{1b}' => true,

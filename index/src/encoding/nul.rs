@@ -16,7 +16,7 @@ pub(super) fn is_text(content: &[u8]) -> bool {
     for byte in content {
         match byte {
             0 => nuls += usize::from(last != 0),
-            // The control characters of lines, pages, terminals and the end of a DOS file are allowed, as in text
+            // Backspace, whitespace, escape and the end-of-file mark of DOS are allowed, as in text
             // without a NUL.
             0x08..=0x0d | 0x1a | 0x1b | 0x20..=0x7e | 0x80.. => text += 1,
             _ => return false,

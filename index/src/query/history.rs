@@ -15,7 +15,7 @@ use super::tree::{Case, Node, Scope};
 pub enum HistoryKind {
     /// The lines that one commit changed in one file.
     Diff,
-    /// Commits.
+    /// Whole commits, matched by their message and attributes.
     Commit,
 }
 

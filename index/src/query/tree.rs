@@ -143,11 +143,11 @@ pub enum Visibility {
 /// Options of a query, which do not affect the documents that match.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueryOptions {
-    /// Kind of results.
+    /// Set by `type:`.
     pub result_type: ResultType,
-    /// Unit to which results are reduced.
+    /// Set by `select:`.
     pub select: Option<Select>,
-    /// Number of results requested.
+    /// Set by `count:`.
     pub count: Option<Count>,
     /// Maximum duration of the search.
     pub timeout: Option<Duration>,
@@ -163,7 +163,7 @@ pub enum ResultType {
     Path,
     /// Repositories whose name or documents match.
     Repository,
-    /// Definitions.
+    /// Definitions whose name matches.
     Symbol,
 }
 
@@ -185,6 +185,6 @@ pub enum Select {
 pub enum Count {
     /// At most this many.
     Limit(usize),
-    /// All results.
+    /// No limit on the number of results: `count:all`.
     All,
 }

@@ -156,7 +156,7 @@ pub(crate) struct Scope {
     pub(crate) parent: Option<ScopeId>,
     pub(crate) kind: ScopeKind,
     pub(crate) name: Option<NameId>,
-    /// Full name, with dots, of a scope that other files can continue, such as a namespace.
+    /// Full name, with dots, of a scope to which other files can add, such as a namespace.
     pub(crate) shared_as: Option<NameId>,
     /// Whether types outside the indexed code can have these members, as with a trait.
     pub(crate) is_mixin: bool,

@@ -111,7 +111,7 @@ pub(super) fn aggregate_head(content: &[u8], tokens: &[Token]) -> Option<Head> {
     })
 }
 
-/// Returns the name of an enumerator. Macros that define several ones have none.
+/// Returns the name of an enumerator. Returns `None` for a macro call that expands to enumerators.
 pub(super) fn enumerator(tokens: &[Token]) -> Option<Span> {
     match tokens {
         [Token::Word(name)] => Some(*name),

@@ -114,7 +114,7 @@ enum Position {
     Section,
     /// Ends a section.
     End,
-    /// A list without a name on the lines below: `typedef enum {`.
+    /// Opens an anonymous list whose items are on the following lines: `typedef enum {`.
     List,
     /// An item of such a list.
     Item,

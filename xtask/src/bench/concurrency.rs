@@ -82,7 +82,7 @@ fn run_clients(
     })
 }
 
-/// Returns Zoekt's results by the number of clients.
+/// Returns Zoekt's measurements, keyed by the number of clients.
 pub(super) fn of_zoekt(crowds: &[Crowd]) -> BTreeMap<usize, &Crowd> {
     let zoekt = crowds.iter().filter(|crowd| crowd.engine == "Zoekt");
     zoekt.map(|crowd| (crowd.clients, crowd)).collect()

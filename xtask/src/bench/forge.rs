@@ -28,7 +28,7 @@ const END: &str = "<!-- written by `cargo xtask bench forge`: end -->";
 const OWNER: &str = "bench";
 /// Word that occurs once in each repository.
 const WORD: &str = "needleofabench";
-/// Intervals between checks for a single change, and for many repositories, which costs the server more.
+/// Poll intervals while waiting for one change, and for all repositories. The second kind of poll costs more.
 const POLL_INTERVAL: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
 const DEADLINE: Duration = Duration::from_secs(3600);
 /// A repository is fetched again by every sync until its last push is this old.

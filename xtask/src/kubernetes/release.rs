@@ -152,7 +152,7 @@ impl Release {
         self.wait_for("condition=Ready", &format!("pod/{CLIENT}"))
     }
 
-    /// Returns a command of the server's program in the client pod.
+    /// Returns a command that runs `aeterna` in the client pod.
     pub(super) fn client(&self, arguments: &[&str]) -> Command {
         let mut command = self.kubectl(&["exec", CLIENT, "--", "aeterna"]);
         command.args(arguments);

@@ -1,4 +1,4 @@
-//! Ruby. Any file can continue a class or module, and the only known types are `self` and the results of `new`.
+//! Ruby. Any file can reopen a class or module, and the only known types are `self` and the results of `new`.
 
 use tree_sitter::Node;
 

@@ -513,7 +513,7 @@ impl Resolver<'_> {
         self.member(&target, query)
     }
 
-    /// Looks in the other files that continue a scope.
+    /// Looks in the other files that add to a shared scope, such as a namespace.
     fn shared(&mut self, file: FileNo, scope: ScopeId, query: Query<'_>) -> Meaning {
         let parsed = self.parsed(file);
         match parsed.scope(scope).shared_as {

@@ -103,7 +103,7 @@ pub(super) fn module(b: &mut Builder<'_>, node: Node<'_>) {
     b.define(name, Some(SymbolKind::Module), TYPE, value);
 }
 
-/// Reads a part of a `use` declaration, below the path `outer` with its last name.
+/// Reads a subtree of a `use` declaration. `outer` is the path before it, and the last name in that path.
 pub(super) fn use_tree(b: &mut Builder<'_>, node: Option<Node<'_>>, outer: Option<(ExprId, &str)>) {
     let Some(node) = node else { return };
     let last_name =
