@@ -1,6 +1,6 @@
 //! Runs cargo, and finds the programs that it has built.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -20,11 +20,18 @@ pub(crate) const AS_TESTED: [&str; 3] = [
     "aeterna-index/failpoints,aeterna-repo/failpoints,aeterna-simulation/mistakes",
 ];
 
-/// The executables of a build.
+const EVERYTHING: [&str; 2] = ["build", "--all-targets"];
+
+/// Makes cargo compile the workspace's crates with clippy, which saves compiling them again for the lints.
+pub(crate) const WITH_CLIPPY: (&str, &str) = ("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
+
+/// The executables of a build, and the compiler's warnings.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Artifacts {
     programs: BTreeMap<String, PathBuf>,
     pub(crate) tests: Vec<TestProgram>,
+    /// Errors are here too, but fail the build.
+    pub(crate) warnings: BTreeSet<String>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,6 +51,17 @@ struct Message {
     profile: Profile,
 }
 
+/// Cargo's message with a warning or an error of the compiler.
+#[derive(Deserialize)]
+struct CompilerMessage {
+    message: Diagnostic,
+}
+
+#[derive(Deserialize)]
+struct Diagnostic {
+    rendered: String,
+}
+
 #[derive(Deserialize)]
 struct Target {
     name: String,
@@ -60,6 +78,13 @@ impl Artifacts {
     }
 
     fn add(&mut self, line: &str) {
+        if let Ok(CompilerMessage { message }) = serde_json::from_str(line) {
+            // A crate and its unit tests get the same warnings.
+            if self.warnings.insert(message.rendered.clone()) {
+                eprint!("{}", message.rendered);
+            }
+            return;
+        }
         let Ok(Message { executable, mut manifest_path, target, profile }) =
             serde_json::from_str(line)
         else {
@@ -80,7 +105,12 @@ impl Artifacts {
 
 /// Builds every program and every test of the workspace.
 pub(crate) fn everything(root: &Path) -> Result<Artifacts> {
-    run_cargo(root, &[&["build", "--all-targets"][..], &AS_TESTED].concat())
+    run(cargo(root).args(EVERYTHING).args(AS_TESTED))
+}
+
+/// Like [`everything`], with clippy's lints among the warnings.
+pub(crate) fn everything_linted(root: &Path) -> Result<Artifacts> {
+    run(cargo(root).args(EVERYTHING).args(AS_TESTED).envs([WITH_CLIPPY]))
 }
 
 /// Builds the server alone, without optimisation.
@@ -89,11 +119,20 @@ pub(crate) fn aeterna(root: &Path) -> Result<PathBuf> {
 }
 
 pub(crate) fn run_cargo(root: &Path, arguments: &[&str]) -> Result<Artifacts> {
+    run(cargo(root).args(arguments))
+}
+
+pub(crate) fn cargo(root: &Path) -> Command {
     let mut command = Command::new("cargo");
-    command.current_dir(root).args(arguments).arg("--message-format=json-render-diagnostics");
+    command.current_dir(root);
+    command
+}
+
+fn run(command: &mut Command) -> Result<Artifacts> {
+    command.arg("--message-format=json");
     let mut artifacts = Artifacts::default();
-    let status = children::run_by_line(&mut command, |line| artifacts.add(line))?;
-    children::succeeded(&command, status)?;
+    let status = children::run_by_line(command, |line| artifacts.add(line))?;
+    children::succeeded(command, status)?;
     artifacts.tests.sort();
     artifacts.tests.dedup();
     Ok(artifacts)
@@ -125,5 +164,14 @@ mod tests {
             path: "/t/deps/aeterna-1".into(),
         };
         assert_eq!(artifacts.tests, [test]);
+    }
+
+    #[test]
+    fn a_warning_counts_once() {
+        let message = r#"{"reason": "compiler-message", "message": {"rendered": "warning: x\n"}}"#;
+        let mut artifacts = Artifacts::default();
+        artifacts.add(message);
+        artifacts.add(message);
+        assert_eq!(Vec::from_iter(artifacts.warnings), ["warning: x\n"]);
     }
 }

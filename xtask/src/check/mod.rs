@@ -13,6 +13,7 @@ use std::process::Command;
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
+use crate::build::cargo;
 use crate::{children, paths};
 
 const FUZZ_SECONDS: u32 = 20;
@@ -47,6 +48,9 @@ pub(crate) struct Options {
     /// How long each fuzz target runs, in seconds; 0 only builds them
     #[arg(long, default_value_t = FUZZ_SECONDS, value_name = "SECONDS")]
     fuzz_seconds: u32,
+    /// Leave out this stage
+    #[arg(long, value_enum, value_name = "STAGE")]
+    skip: Vec<Stage>,
 }
 
 /// Runs the stages in order, quick ones first, and fails at the end if any stage failed.
@@ -57,7 +61,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         stages => stages,
     };
     let mut failed = Vec::new();
-    for stage in stages {
+    for stage in stages.iter().filter(|stage| !options.skip.contains(stage)) {
         let section = children::section(&format!("check: {}", name(*stage)));
         if let Err(error) = check(*stage, &root, options) {
             if children::interrupted().is_some() {
@@ -112,12 +116,6 @@ fn check(stage: Stage, root: &Path, options: &Options) -> Result<()> {
         ),
         Stage::Fuzz => fuzzing::check(root, options.fuzz_seconds, options.stages.is_empty()),
     }
-}
-
-fn cargo(root: &Path) -> Command {
-    let mut command = Command::new("cargo");
-    command.current_dir(root);
-    command
 }
 
 /// Returns the repository's files that end in `suffix`, including new ones that are not ignored.

@@ -15,7 +15,7 @@ use anyhow::{Context, Result, anyhow};
 
 use self::services::Services;
 use self::tally::Tally;
-use crate::build::{self, AETERNA, AS_TESTED, Artifacts, TestProgram};
+use crate::build::{self, AETERNA, AS_TESTED, Artifacts, TestProgram, WITH_CLIPPY};
 use crate::{chaos, check, children, package, paths, simulate};
 
 /// Variable with the path of the built `aeterna`, for tests in other packages.
@@ -58,7 +58,7 @@ fn run_all(root: &Path, options: &Options, tally: &mut Tally) -> Result<()> {
         chaos::prepare().context("`--no-chaos` leaves out what cannot be run here")?;
     }
     let (services, built) = prepare(
-        || build::everything(root),
+        || if options.check { build::everything_linted(root) } else { build::everything(root) },
         || {
             if !options.no_chaos {
                 package::prepare_trial()?;
@@ -66,6 +66,10 @@ fn run_all(root: &Path, options: &Options, tally: &mut Tally) -> Result<()> {
             Services::start()
         },
     )?;
+    if options.check && !built.warnings.is_empty() {
+        let warnings = String::from_iter(built.warnings.iter().map(String::as_str));
+        tally.note(Err(anyhow!("the compiler or clippy has warnings:\n{warnings}")))?;
+    }
     let commands = background_commands(root, &built, options)?;
     std::thread::scope(|scope| {
         let background = scope.spawn(|| tally::capture_each(commands));
@@ -118,11 +122,13 @@ fn background_commands(
     let mut commands = Vec::new();
     if options.check {
         let mut checks = at_lowest_priority(built.program(XTASK)?);
-        checks.args(["check", "--fuzz-seconds", "0"]);
+        checks.args(["check", "--skip", "clippy", "--fuzz-seconds", "0"]);
         commands.push(("checks", checks));
     }
     let mut examples = at_lowest_priority("cargo");
     examples.current_dir(root).args(["test", "--doc", "--no-fail-fast"]).args(AS_TESTED);
+    // With another compiler than in the build, cargo would build all libraries again.
+    examples.envs(options.check.then_some(WITH_CLIPPY));
     commands.push(("examples in the documentation", examples));
 
     let mut simulation = at_lowest_priority(built.program(simulate::PROGRAM)?);
