@@ -9,7 +9,7 @@ use anyhow::{Result, anyhow};
 use super::http::{Answer, Client};
 use super::measure::{Distribution, to_f64};
 use super::patterns::Pattern;
-use super::results::Crowd;
+use super::results::Throughput;
 
 const CLIENTS: [usize; 3] = [1, 16, 128];
 const TIME: Duration = Duration::from_secs(10);
@@ -25,8 +25,8 @@ pub(super) fn measure(
     address: SocketAddr,
     patterns: &[Pattern],
     ask: Ask<'_>,
-) -> Result<Vec<Crowd>> {
-    let crowds = CLIENTS.map(|clients| {
+) -> Result<Vec<Throughput>> {
+    let rows = CLIENTS.map(|clients| {
         let (times, refused) = run_clients(clients, address, patterns, ask)?;
         let times = Distribution::of(&times);
         let per_second = to_f64(times.count as u64) / TIME.as_secs_f64();
@@ -34,9 +34,9 @@ pub(super) fn measure(
             "{engine}, {clients} clients: {per_second:.0} a second, p50 {:.1} ms, p99 {:.1} ms, {refused} refused",
             times.p50, times.p99
         );
-        Ok(Crowd { engine: engine.to_owned(), clients, per_second, refused, times })
+        Ok(Throughput { engine: engine.to_owned(), clients, per_second, refused, times })
     });
-    crowds.into_iter().collect()
+    rows.into_iter().collect()
 }
 
 /// Returns the times of all answers, and the number of refused searches.
@@ -83,7 +83,7 @@ fn run_clients(
 }
 
 /// Returns Zoekt's measurements, keyed by the number of clients.
-pub(super) fn of_zoekt(crowds: &[Crowd]) -> BTreeMap<usize, &Crowd> {
-    let zoekt = crowds.iter().filter(|crowd| crowd.engine == "Zoekt");
-    zoekt.map(|crowd| (crowd.clients, crowd)).collect()
+pub(super) fn of_zoekt(rows: &[Throughput]) -> BTreeMap<usize, &Throughput> {
+    let zoekt = rows.iter().filter(|row| row.engine == "Zoekt");
+    zoekt.map(|row| (row.clients, row)).collect()
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 
 use super::Bench;
-use super::engines::aeterna::{Aeterna, Stage};
+use super::engines::aeterna::{Aeterna, IDLE, Stage};
 use super::engines::ripgrep::Ripgrep;
 use super::engines::{codesearch, zoekt};
 use super::measure::{self, Usage};
@@ -74,22 +74,25 @@ fn row(name: &str, usage: Usage, index_size: u64) -> Indexing {
     Indexing { name: name.to_owned(), wall, cpu, peak_memory, index_size, beside }
 }
 
-/// Returns two rows from one run: until text can be searched, and until symbols can be, too.
+/// Returns a row for each stage of one run. All rows have the final size of the index.
 fn aeterna(bench: &Bench<'_>, binary: &Path) -> Result<Vec<Indexing>> {
     let section = children::section("bench: indexing with Aeterna");
     let data = bench.aeterna_data();
     empty(&data)?;
     let server = Aeterna::serve(binary, &data, Some(&bench.corpus.git_dir))?;
     let mut reached = Vec::new();
-    for (name, stage) in [
-        ("Aeterna, until text is searchable", Stage::Text),
-        ("Aeterna, with symbols", Stage::Symbols),
-    ] {
-        server.wait_until(stage, 1, DEADLINE)?;
-        let wall = server.started().elapsed().as_secs_f64();
+    let mut record = |name, idle: Duration| {
+        let wall = (server.started().elapsed() - idle).as_secs_f64();
         let state = server.state()?;
         reached.push((name, Usage { wall, cpu: state.cpu, peak_memory: state.peak }));
-    }
+        anyhow::Ok(())
+    };
+    server.wait_until(Stage::Text, 1, DEADLINE)?;
+    record("Aeterna, until text is searchable", Duration::ZERO)?;
+    server.wait_until(Stage::Symbols, 1, DEADLINE)?;
+    record("Aeterna, with symbols", Duration::ZERO)?;
+    server.wait_until_idle(DEADLINE)?;
+    record("Aeterna, with symbols and recompressed", IDLE)?;
     server.stop()?;
     let (index_size, beside) = sizes(&data)?;
     section.done();

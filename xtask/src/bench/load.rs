@@ -33,6 +33,7 @@ pub(super) fn measure(bench: &Bench<'_>, binary: &Path) -> Result<Load> {
     let server = Aeterna::serve(binary, &data, None)?;
     server.add(&bench.corpus.git_dir, SEARCHED)?;
     server.wait_until(Stage::Symbols, 1, DEADLINE)?;
+    server.wait_until_idle(DEADLINE)?;
     // Warms up the page cache for both measurements.
     search_while(server.address(), &literals, || {
         std::thread::sleep(Duration::from_secs(5));

@@ -11,6 +11,7 @@ pub(crate) mod corpus;
 mod definitions;
 pub(crate) mod engines;
 mod forge;
+mod forks;
 mod history;
 pub(crate) mod http;
 mod imports;
@@ -111,6 +112,8 @@ enum Part {
     Load,
     /// Many times the corpus
     Scale,
+    /// Ten forks of the corpus
+    Forks,
 }
 
 #[derive(clap::Args)]
@@ -264,6 +267,12 @@ impl Bench<'_> {
                 run.save(&file)?;
                 section.done();
             }
+            if self.wants(Part::Forks) {
+                let section = children::section("bench: forks");
+                run.forks = forks::measure(self, binary)?;
+                run.save(&file)?;
+                section.done();
+            }
         }
         report::write(&run)
     }
@@ -350,17 +359,17 @@ impl Bench<'_> {
                 }
             }
         }
-        run.crowds = self.crowds(sets, zoekt.as_ref(), aeterna.as_ref())?;
+        run.throughput = self.throughput(sets, zoekt.as_ref(), aeterna.as_ref())?;
         aeterna.map_or(Ok(()), Aeterna::stop)
     }
 
-    /// Measures crowds of clients on each server in turn.
-    fn crowds(
+    /// Measures concurrent clients on each server in turn.
+    fn throughput(
         &self,
         sets: Sets,
         zoekt: Option<&Zoekt>,
         aeterna: Option<&Aeterna>,
-    ) -> Result<Vec<results::Crowd>> {
+    ) -> Result<Vec<results::Throughput>> {
         let section = children::section("bench: many clients at once");
         let patterns = [sets.literals, sets.regexes].concat();
         let mut all = Vec::new();

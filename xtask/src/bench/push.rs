@@ -71,6 +71,7 @@ fn aeterna(bench: &Bench<'_>, binary: &Path, upstream: &Path) -> Result<Push> {
     indexing::empty(&data)?;
     let mut server = Aeterna::serve(binary, &data, Some(upstream))?;
     server.wait_until(Stage::Symbols, 1, DEADLINE)?;
+    server.wait_until_idle(DEADLINE)?;
     let repository = server.repositories()?.pop().context("the repository is gone")?;
     let mut random = Random::new(bench.options.seed);
     let (mut searchable, mut indexing) = (Vec::new(), Vec::new());

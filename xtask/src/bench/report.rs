@@ -7,9 +7,10 @@ use std::fs;
 use anyhow::{Context, Result, bail};
 
 use super::concurrency::of_zoekt;
+use super::forks::CHANGED_FILES;
 use super::measure::to_f64;
 use super::plot;
-use super::results::{Indexing, Latency, Run};
+use super::results::{Indexing, Latency, Run, Scale};
 use crate::paths;
 
 pub(super) const DOCUMENT: &str = "docs/benchmarks.md";
@@ -59,10 +60,13 @@ fn tables(run: &Run) -> Result<String> {
     if !run.push.is_empty() {
         push(&mut text, run)?;
     }
-    crowds(&mut text, run)?;
+    throughput(&mut text, run)?;
     load(&mut text, run)?;
     if !run.scale.is_empty() {
         scale(&mut text, run)?;
+    }
+    if let [one, all] = run.forks.as_slice() {
+        forks(&mut text, one, all)?;
     }
     if !run.relevance.is_empty() {
         relevance(&mut text, run)?;
@@ -271,8 +275,8 @@ fn push(text: &mut String, run: &Run) -> Result<()> {
     Ok(())
 }
 
-fn crowds(text: &mut String, run: &Run) -> Result<()> {
-    if run.crowds.is_empty() {
+fn throughput(text: &mut String, run: &Run) -> Result<()> {
+    if run.throughput.is_empty() {
         return Ok(());
     }
     writeln!(
@@ -285,24 +289,24 @@ fn crowds(text: &mut String, run: &Run) -> Result<()> {
         "| clients | | searches a second | p50 | p95 | p99 | max | refused | rate, p99 ÷ Zoekt's |"
     )?;
     writeln!(text, "|---|---|---|---|---|---|---|---|---|")?;
-    let zoekt = of_zoekt(&run.crowds);
-    for crowd in &run.crowds {
-        let times = &crowd.times;
-        let compared = zoekt.get(&crowd.clients).map_or("—".to_owned(), |zoekt| {
+    let zoekt = of_zoekt(&run.throughput);
+    for row in &run.throughput {
+        let times = &row.times;
+        let compared = zoekt.get(&row.clients).map_or("—".to_owned(), |zoekt| {
             let (per_second, p99) = (zoekt.per_second, zoekt.times.p99);
-            format!("{}, {}", ratio(crowd.per_second, per_second), ratio(times.p99, p99))
+            format!("{}, {}", ratio(row.per_second, per_second), ratio(times.p99, p99))
         });
         writeln!(
             text,
             "| {} | {} | {:.0} | {:.1} | {:.1} | {:.1} | {:.1} | {} | {compared} |",
-            crowd.clients,
-            crowd.engine,
-            crowd.per_second,
+            row.clients,
+            row.engine,
+            row.per_second,
             times.p50,
             times.p95,
             times.p99,
             times.max,
-            crowd.refused
+            row.refused
         )?;
     }
     Ok(())
@@ -368,6 +372,32 @@ fn scale(text: &mut String, run: &Run) -> Result<()> {
             row.first_page.p50,
             row.first_page.p95,
             row.first_page.max
+        )?;
+    }
+    Ok(())
+}
+
+fn forks(text: &mut String, one: &Scale, all: &Scale) -> Result<()> {
+    writeln!(
+        text,
+        "\n## Forks\n\nEach fork is the corpus with {CHANGED_FILES} changed files. The first is added alone, and the others \
+         at once.\n"
+    )?;
+    writeln!(
+        text,
+        "| forks | wall s | CPU s | index | ÷ one fork | first page p50 | p95 |\n|---|---|---|---|---|---|---|"
+    )?;
+    for row in [one, all] {
+        writeln!(
+            text,
+            "| {} | {:.0} | {:.0} | {} | {} | {:.1} | {:.1} |",
+            row.repositories,
+            row.wall,
+            row.cpu,
+            bytes(row.index_size),
+            ratio(to_f64(row.index_size), to_f64(one.index_size)),
+            row.first_page.p50,
+            row.first_page.p95
         )?;
     }
     Ok(())

@@ -25,8 +25,10 @@ pub(crate) struct Run {
     pub(crate) push: Vec<Push>,
     pub(crate) load: Option<Load>,
     #[serde(default)]
-    pub(crate) crowds: Vec<Crowd>,
+    pub(crate) throughput: Vec<Throughput>,
     pub(crate) scale: Vec<Scale>,
+    #[serde(default)]
+    pub(crate) forks: Vec<Scale>,
     /// Filled by `cargo xtask bench relevance`.
     #[serde(default)]
     pub(crate) relevance: Vec<Relevance>,
@@ -126,7 +128,7 @@ pub(crate) struct Push {
 
 /// A number of concurrent clients, each with one search at a time.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Crowd {
+pub(crate) struct Throughput {
     pub(crate) engine: String,
     pub(crate) clients: usize,
     pub(crate) per_second: f64,

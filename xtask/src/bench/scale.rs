@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 
 use super::Bench;
 use super::engines::aeterna::{Aeterna, Stage};
@@ -12,11 +12,8 @@ use super::measure::Distribution;
 use super::patterns::Pattern;
 use super::results::Scale;
 use super::{imports, indexing};
-use crate::children;
 
 const DEADLINE: Duration = Duration::from_secs(2 * 3600);
-/// Interval for measuring load. A server that uses less than a tenth of a processor is idle.
-const IDLE: Duration = Duration::from_secs(2);
 /// Points of the curve, as multiples of the corpus.
 const POINTS: [usize; 5] = [1, 2, 3, 5, 10];
 
@@ -27,8 +24,8 @@ pub(super) fn measure(bench: &Bench<'_>, binary: &Path, times: usize) -> Result<
     let mut growing = Growing::start(bench, binary)?;
     for number in 1..=times {
         let folder = bench.folder.join(format!("copies/{number}"));
-        growing
-            .add(&format!("copy-{number}"), &imports::make_copy(&bench.corpus, number, &folder)?)?;
+        let copy = imports::make_copy(&bench.corpus, number, &folder)?;
+        growing.add(&owned_by(&format!("copy-{number}"), copy))?;
         if POINTS.contains(&number) || number == times {
             curve.push(growing.point(number)?);
         }
@@ -36,14 +33,18 @@ pub(super) fn measure(bench: &Bench<'_>, binary: &Path, times: usize) -> Result<
     growing.stop()?;
     let folders = imports::make_folders(&bench.corpus, &bench.folder.join("copies/folders"))?;
     let mut growing = Growing::start(bench, binary)?;
-    growing.add("folder", &folders)?;
+    growing.add(&owned_by("folder", folders))?;
     curve.push(growing.point(1)?);
     growing.stop()?;
     Ok(curve)
 }
 
+fn owned_by(owner: &str, repositories: Vec<PathBuf>) -> Vec<(String, PathBuf)> {
+    repositories.into_iter().map(|repository| (owner.to_owned(), repository)).collect()
+}
+
 /// A server to which repositories are added.
-struct Growing<'a> {
+pub(super) struct Growing<'a> {
     bench: &'a Bench<'a>,
     server: Aeterna,
     data: PathBuf,
@@ -53,7 +54,7 @@ struct Growing<'a> {
 }
 
 impl<'a> Growing<'a> {
-    fn start(bench: &'a Bench<'a>, binary: &Path) -> Result<Self> {
+    pub(super) fn start(bench: &'a Bench<'a>, binary: &Path) -> Result<Self> {
         let data = bench.folder.join("aeterna-scale");
         indexing::empty(&data)?;
         let literals = bench.sets()?.literals;
@@ -61,10 +62,10 @@ impl<'a> Growing<'a> {
         Ok(Self { bench, server, data, literals, repositories: 0, wall: Duration::ZERO })
     }
 
-    /// Indexes repositories under names with this owner.
-    fn add(&mut self, owner: &str, repositories: &[PathBuf]) -> Result<()> {
+    /// Indexes repositories, each under its owner and the name of its folder.
+    pub(super) fn add(&mut self, repositories: &[(String, PathBuf)]) -> Result<()> {
         let started = Instant::now();
-        for repository in repositories {
+        for (owner, repository) in repositories {
             let name = repository.file_stem().unwrap_or_default().to_string_lossy();
             self.server.add(repository, &format!("{owner}/{name}"))?;
         }
@@ -74,27 +75,10 @@ impl<'a> Growing<'a> {
         Ok(())
     }
 
-    /// Waits until the server has merged its segments, because merges in the background slow down searches.
-    fn wait_until_idle(&self) -> Result<()> {
-        let until = Instant::now() + DEADLINE;
-        let mut before = self.server.state()?.cpu;
-        while Instant::now() < until {
-            std::thread::sleep(IDLE);
-            let used = self.server.state()?.cpu;
-            if used - before < IDLE.as_secs_f64() / 10.0 {
-                return Ok(());
-            }
-            if let Some(signal) = children::interrupted() {
-                bail!("stopped by signal {signal}");
-            }
-            before = used;
-        }
-        bail!("the server still works {DEADLINE:?} after the last repository was indexed")
-    }
-
     /// Measures searches, and returns them with the server's resources so far.
-    fn point(&mut self, times: usize) -> Result<Scale> {
-        self.wait_until_idle()?;
+    pub(super) fn point(&mut self, times: usize) -> Result<Scale> {
+        // Merges in the background would slow down the searches.
+        self.server.wait_until_idle(DEADLINE)?;
         // The best time counts, as in the comparison of engines.
         let mut latencies = vec![Duration::MAX; self.literals.len()];
         for _ in 0..self.bench.options.repetitions.max(1) {
@@ -121,7 +105,7 @@ impl<'a> Growing<'a> {
         Ok(point)
     }
 
-    fn stop(self) -> Result<()> {
+    pub(super) fn stop(self) -> Result<()> {
         self.server.stop()?;
         std::fs::remove_dir_all(&self.data)?;
         Ok(())

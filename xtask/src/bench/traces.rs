@@ -101,6 +101,7 @@ fn start(
     let data: Vec<PathBuf> = (0..SERVERS.len()).map(|n| folder.join(n.to_string())).collect();
     let server = Aeterna::serve(binary, &data[0], Some(&corpus.git_dir))?;
     server.wait_until(Stage::Symbols, 1, DEADLINE)?;
+    server.wait_until_idle(DEADLINE)?;
     server.stop()?;
     for copy in &data[1..] {
         children::run(Command::new("cp").arg("--recursive").arg(&data[0]).arg(copy))?;

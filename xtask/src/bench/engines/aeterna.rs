@@ -22,6 +22,8 @@ use crate::paths;
 const START_DEADLINE: Duration = Duration::from_secs(60);
 const STOP_DEADLINE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
+/// A server is idle if it uses less than a tenth of a processor for this long.
+pub(crate) const IDLE: Duration = Duration::from_secs(2);
 
 /// A running `aeterna serve`, which is stopped when this is dropped.
 pub(crate) struct Aeterna {
@@ -182,6 +184,24 @@ impl Aeterna {
             // Listing thousands of repositories slows down their indexing.
             std::thread::sleep(POLL.max(took * 20));
         }
+    }
+
+    /// Waits until the server has merged and recompressed its segments, and for [`IDLE`] more.
+    pub(crate) fn wait_until_idle(&self, timeout: Duration) -> Result<()> {
+        let until = Instant::now() + timeout;
+        let mut before = self.state()?.cpu;
+        while Instant::now() < until {
+            std::thread::sleep(IDLE);
+            let used = self.state()?.cpu;
+            if used - before < IDLE.as_secs_f64() / 10.0 {
+                return Ok(());
+            }
+            if let Some(signal) = children::interrupted() {
+                bail!("stopped by signal {signal}");
+            }
+            before = used;
+        }
+        bail!("the server still works {timeout:?} after the last repository was indexed")
     }
 }
 

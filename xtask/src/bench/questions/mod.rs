@@ -169,6 +169,7 @@ fn with_server<T>(
         }
     }
     server.wait_until(Stage::Symbols, count, INDEXING_DEADLINE)?;
+    server.wait_until_idle(INDEXING_DEADLINE)?;
     let indexed = server.repositories()?;
     if let Some(stale) = snapshots.iter().find(|snapshot| !snapshot.is_among(&indexed)) {
         bail!("{} holds another version of {}; delete that folder", data.display(), stale.name);
