@@ -18,12 +18,31 @@ pub(crate) fn folded_row(slots: u32) -> usize {
 /// them is an upper-case letter.
 #[inline]
 pub(crate) fn written_row(bytes: [u8; 4]) -> Option<usize> {
-    let is_written = bytes.is_ascii() && bytes.iter().any(u8::is_ascii_uppercase);
-    is_written.then(|| row(WRITTEN | u64::from(u32::from_be_bytes(bytes))))
+    const HIGH_BITS: u32 = 0x8080_8080;
+    let number = u32::from_be_bytes(bytes);
+    // All four bytes at once: the sum sets the high bit of each ASCII byte from `first` on.
+    let from = |first: u8| number.wrapping_add(u32::from_ne_bytes([0x80 - first; 4]));
+    let is_written = number & HIGH_BITS == 0 && from(b'A') & !from(b'Z' + 1) & HIGH_BITS != 0;
+    is_written.then(|| row(WRITTEN | u64::from(number)))
 }
 
 #[inline]
 fn row(number: u64) -> usize {
     let hash = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
     (hash as usize * ROWS) >> 32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_ascii_with_an_upper_case_letter_has_a_written_row() {
+        let edges = [0, b'@', b'A', b'Z', b'[', b'a', 0x7f, 0x80, 0xc1, 0xff];
+        for number in 0..10_000 {
+            let bytes = [1, 10, 100, 1_000].map(|digit| edges[number / digit % 10]);
+            let wanted = bytes.is_ascii() && bytes.iter().any(u8::is_ascii_uppercase);
+            assert_eq!(written_row(bytes).is_some(), wanted, "{bytes:?}");
+        }
+    }
 }

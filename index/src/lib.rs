@@ -19,6 +19,7 @@ mod fourgram;
 #[cfg(fuzzing)]
 pub mod fuzzing;
 mod options;
+mod parallel;
 pub mod plan;
 pub mod query;
 pub mod search;
@@ -54,7 +55,7 @@ pub use options::{NoProgress, ProgressSink, ShardOptions, release_memory, yield_
 pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, Exported, ExportedFile, History,
     HistoryCut, HistoryGaps, HistoryUpdate, LastChange, MANIFEST_FILE, Maintenance, OmittedChange,
-    OmittedContent, OmittedFile, Shard, ShardSet, ShardStats, Snapshot, StoredCommits,
+    OmittedContent, OmittedFile, Shard, ShardSet, ShardStats, Sharing, Snapshot, StoredCommits,
 };
 pub use shard::{CommitSource, RevisionSource, Scratch};
 pub use ticket::{Ticket, TicketKind};

@@ -101,6 +101,8 @@ pub(crate) struct Verifier<'a> {
     /// Segment and number of the content in `whole`.
     whole_of: Option<(u32, u32)>,
     pub(super) found: Vec<Option<AtomMatches>>,
+    /// By atom, the matches in the latest content that has several documents, with its segment and number.
+    shared: Vec<Option<((u32, u32), AtomMatches)>>,
 }
 
 impl<'a> Verifier<'a> {
@@ -122,6 +124,7 @@ impl<'a> Verifier<'a> {
             whole: Vec::new(),
             whole_of: None,
             found: Vec::new(),
+            shared: vec![None; query.atoms.len()],
         }
     }
 
@@ -225,12 +228,34 @@ impl<'a> Verifier<'a> {
             None if atom.in_content && self.query.history == Some(HistoryKind::Diff) => {
                 self.changed_lines(number, segment, document)?
             }
-            None if atom.in_content => self.content(number, segment, blob)?,
+            None if atom.in_content => self.content_once(number, segment, blob)?,
             None => AtomMatches::default(),
         };
         found.matched |= found.count > 0 || candidates.paths[number].contains(document);
         self.found[number] = Some(found);
         Ok(())
+    }
+
+    /// Scans a content once for all of its documents that are verified in a row, such as those of forks.
+    fn content_once(
+        &mut self,
+        number: usize,
+        segment: u32,
+        blob: u32,
+    ) -> Result<AtomMatches, Interrupted> {
+        if let Some((key, found)) = &self.shared[number]
+            && *key == (segment, blob)
+        {
+            return match self.pace.matched(found.count) {
+                true => Ok(found.clone()),
+                false => Err(Interrupted::Budget),
+            };
+        }
+        let found = self.content(number, segment, blob)?;
+        if self.segments[segment as usize].view.documents_of(blob).nth(1).is_some() {
+            self.shared[number] = Some(((segment, blob), found.clone()));
+        }
+        Ok(found)
     }
 
     pub(super) fn content(

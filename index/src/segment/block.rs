@@ -4,7 +4,8 @@
 //! that it touches. Small contents share a unit. A line that is longer than a unit is cut between two characters. Its
 //! blob is then marked, since a match may span units.
 
-use super::compression::Compressor;
+use super::compression::{Compressor, compress_quickly};
+use super::fours::NewFours;
 use super::grams::{Collector, RUN_UNITS, Run, SEAM};
 use super::sieve::{NARROWEST, SieveBuilder};
 use super::tables::{Blob, Layout, NO_LANGUAGE, Piece, Unit};
@@ -22,14 +23,27 @@ const MAX_LISTED_GRAMS: usize = 8 << 10;
 /// Successive changes of a file repeat their lines, so units of the history set few bits of a sieve.
 const HISTORY_NARROWING: usize = 2;
 
-enum Codec<'a> {
+pub(super) enum Codec<'a> {
     Code(Compressor<'a>),
+    /// With the buffer for [`compress_quickly`].
+    Quick(Vec<u8>),
     History(ZstdCompressor),
     Temporary,
 }
 
+impl<'a> Codec<'a> {
+    pub(super) fn new(layout: Layout, dictionary: &'a [u8]) -> Result<Self, IndexError> {
+        Ok(match layout {
+            Layout::Code => Self::Code(Compressor::new(dictionary)?),
+            Layout::History => Self::History(ZstdCompressor::new(dictionary)?),
+            Layout::Temporary => Self::Temporary,
+        })
+    }
+}
+
 /// Units to append to a segment. Their numbers start at 0 in each block.
 pub(crate) struct Block<'a> {
+    fours: NewFours,
     collector: Collector,
     sieve: SieveBuilder,
     folded: Vec<u8>,
@@ -57,20 +71,17 @@ pub(crate) struct BlockOutput {
 }
 
 impl<'a> Block<'a> {
-    pub(crate) fn new(dictionary: &'a [u8], layout: Layout) -> Result<Self, IndexError> {
-        Ok(Self {
+    pub(super) fn new(codec: Codec<'a>) -> Self {
+        Self {
+            fours: NewFours::new(),
             collector: Collector::new(),
             sieve: SieveBuilder::new(),
             folded: Vec::new(),
             open: Vec::with_capacity(UNIT_BYTES),
             open_first_piece: 0,
-            codec: match layout {
-                Layout::Code => Codec::Code(Compressor::new(dictionary)?),
-                Layout::History => Codec::History(ZstdCompressor::new(dictionary)?),
-                Layout::Temporary => Codec::Temporary,
-            },
+            codec,
             done: BlockOutput::default(),
-        })
+        }
     }
 
     pub(crate) fn add(&mut self, content: &[u8], language: u16) -> Result<(), IndexError> {
@@ -129,7 +140,7 @@ impl<'a> Block<'a> {
         self.end_run();
         let by_size = narrowing(self.done.content_bytes, self.done.units.len());
         self.done.narrowing = match self.codec {
-            Codec::Code(_) | Codec::Temporary => by_size,
+            Codec::Code(_) | Codec::Quick(_) | Codec::Temporary => by_size,
             Codec::History(_) => by_size.max(HISTORY_NARROWING),
         };
         self.done.sieve = self.sieve.take(self.done.narrowing);
@@ -164,9 +175,13 @@ impl<'a> Block<'a> {
     fn collect(&mut self, text: &[u8]) {
         let has_sieve = self.has_sieve();
         forms(text, &mut self.folded, |form| {
-            self.collector.add_form(form);
+            let Some(start) = form.first_chunk().copied() else { return };
+            let fours = self.fours.of(form);
+            self.collector.add_trigrams([start].into_iter());
+            self.collector.add_trigrams(fours.iter().map(|[_, rest @ ..]| *rest));
             if has_sieve {
-                self.sieve.add_form(form);
+                self.sieve.add_start(start);
+                self.sieve.add_fours(fours);
             }
         });
     }
@@ -184,6 +199,7 @@ impl<'a> Block<'a> {
         if !listed {
             self.done.unlisted.push(self.done.units.len() as u32);
         }
+        self.fours.end_unit();
         self.collector.end_unit(listed);
         if self.has_sieve() {
             self.sieve.end_unit();
@@ -191,6 +207,7 @@ impl<'a> Block<'a> {
         let offset = self.done.content.len() as u64;
         let stored = match &mut self.codec {
             Codec::Code(compressor) => compressor.compress(&self.open)?,
+            Codec::Quick(buffer) => compress_quickly(&self.open, buffer)?,
             Codec::History(compressor) => compressor.compress(&self.open)?,
             Codec::Temporary => self.open.as_slice(),
         };
@@ -259,7 +276,7 @@ mod tests {
             .collect();
         let all =
             [b"".to_vec(), b"a".to_vec(), lines, b"\n".to_vec(), one_line, noise, b"end".to_vec()];
-        let mut block = Block::new(&[], Layout::Code).unwrap();
+        let mut block = Block::new(Codec::new(Layout::Code, &[]).unwrap());
         for content in &all {
             block.add(content, 0).unwrap();
         }
@@ -273,7 +290,7 @@ mod tests {
 
     #[test]
     fn a_long_line_is_cut_between_characters() {
-        let mut block = Block::new(&[], Layout::Code).unwrap();
+        let mut block = Block::new(Codec::Quick(Vec::new()));
         block.add("añ€😀".repeat(30_000).as_bytes(), 0).unwrap();
         let output = block.take().unwrap();
         let stored = &output.content[..output.units[0].stored as usize];

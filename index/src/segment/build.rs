@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use super::block::{Block, BlockOutput};
+use super::block::{Block, BlockOutput, Codec};
 use super::classify::classify;
-use super::compression::train;
+use super::dictionary::{LARGEST_SAMPLED, SAMPLED_TEXTS, Samples, sampled};
 use super::file::discard;
 use super::source::{Reader, Source};
 use super::tables::{Encoded, Layout, flag};
@@ -23,12 +23,6 @@ use crate::options::{ProgressSink, ShardOptions, yield_to_searches};
 
 /// Number of contents that a thread takes at a time. They are close to each other in the source.
 const BATCH: usize = 128;
-/// Number of contents on which a dictionary is trained. Segments with fewer contents have none.
-const SAMPLED_CONTENTS: usize = 2048;
-/// Size limit for these contents. Reading larger ones takes too long for a small sample.
-const SAMPLED_LARGEST: u64 = 1 << 20;
-/// Size of the sample from each content.
-const SAMPLE_BYTES: usize = 4 << 10;
 
 pub(crate) struct NewDocument {
     pub(crate) repository: RepositoryId,
@@ -101,6 +95,7 @@ struct Shared<'a> {
     /// Ranges of `order`, which a thread takes one at a time.
     batches: &'a [Range<usize>],
     dictionary: &'a [u8],
+    is_quick: bool,
     next: AtomicUsize,
     contents_done: AtomicU64,
     bytes_done: AtomicU64,
@@ -120,7 +115,7 @@ impl Builder<'_> {
         if documents.is_empty() {
             return Ok(Vec::new());
         }
-        let (contents, by_content) = group(documents);
+        let (contents, by_content) = group(documents, self.source);
         let owners = owners(documents, &contents, &by_content);
         let mut order: Vec<u32> = (0..contents.len() as u32).collect();
         order.sort_by_cached_key(|number| {
@@ -129,7 +124,14 @@ impl Builder<'_> {
             (owners[*number as usize], self.source.locality(first), content.id)
         });
         let batches = batches(&order, &owners);
-        let dictionary = self.dictionary(documents, &contents, &by_content, &order)?;
+        let is_large = contents.len() >= SAMPLED_TEXTS;
+        // Someone waits for new code, so it becomes searchable first and small later.
+        let is_quick =
+            is_large && self.layout == Layout::Code && matches!(self.source, Source::Repository(_));
+        let dictionary = match is_large && !is_quick {
+            true => self.dictionary(documents, &contents, &by_content, &order)?,
+            false => Vec::new(),
+        };
         let shared = Shared {
             documents,
             contents: &contents,
@@ -138,6 +140,7 @@ impl Builder<'_> {
             order: &order,
             batches: &batches,
             dictionary: &dictionary,
+            is_quick,
             next: AtomicUsize::new(0),
             contents_done: AtomicU64::new(0),
             bytes_done: AtomicU64::new(0),
@@ -167,8 +170,7 @@ impl Builder<'_> {
         last.map(|()| state.built)
     }
 
-    /// Trains a compression dictionary on samples of the contents. Few contents have none, so that small updates are
-    /// fast. Merging their segments creates one later.
+    /// Returns a compression dictionary for the contents, which is empty if there are few.
     fn dictionary(
         &self,
         documents: &[NewDocument],
@@ -176,39 +178,33 @@ impl Builder<'_> {
         by_content: &[u32],
         order: &[u32],
     ) -> Result<Vec<u8>, IndexError> {
-        if order.len() < SAMPLED_CONTENTS {
-            return Ok(Vec::new());
-        }
         let mut reader = self.source.reader().map_err(|error| self.failed(error))?;
-        let (mut samples, mut lengths, mut buffer) = (Vec::new(), Vec::new(), Vec::new());
-        for number in order.iter().step_by(order.len().div_ceil(SAMPLED_CONTENTS)) {
-            let content = &contents[*number as usize];
+        let (mut samples, mut buffer) = (Samples::default(), Vec::new());
+        for place in sampled(order.len()) {
+            let content = &contents[order[place] as usize];
             let document = &documents[by_content[content.documents.start] as usize];
             if document.entry.kind != FileKind::File {
                 continue;
             }
-            match reader.read(document, SAMPLED_LARGEST, &mut buffer) {
-                Ok(()) if classify(&mut buffer, None).is_ok() => {}
+            match reader.read(document, LARGEST_SAMPLED, &mut buffer) {
+                Ok(()) if classify(&mut buffer, None).is_ok() => samples.add(&buffer),
                 Err(error @ ReadError::Failed(_)) => return Err(self.failed(error)),
-                _ => continue,
+                _ => {}
             }
-            // Files often begin alike, so every other sample is from the middle.
-            let rest = buffer.len().saturating_sub(SAMPLE_BYTES);
-            let start = if lengths.len() % 2 == 0 { 0 } else { rest / 2 };
-            let piece = &buffer[start..buffer.len().min(start + SAMPLE_BYTES)];
-            samples.extend_from_slice(piece);
-            lengths.push(piece.len());
             if self.progress.cancelled() {
                 return Err(IndexError::Cancelled);
             }
         }
-        Ok(train(&samples, &lengths))
+        Ok(samples.train())
     }
 
     fn work(&self, shared: &Shared) -> Result<(), IndexError> {
         yield_to_searches(self.options.nice);
         let mut reader = self.source.reader().map_err(|error| self.failed(error))?;
-        let mut block = Block::new(shared.dictionary, self.layout)?;
+        let mut block = Block::new(match shared.is_quick {
+            true => Codec::Quick(Vec::new()),
+            false => Codec::new(self.layout, shared.dictionary)?,
+        });
         let mut described = Described::default();
         let mut buffer = Vec::new();
         while let Some(batch) = shared.batches.get(shared.next.fetch_add(1, Ordering::Relaxed)) {
@@ -361,7 +357,8 @@ impl Builder<'_> {
     }
 
     fn finish(&self, shared: &Shared, open: OpenSegment) -> Result<Built, IndexError> {
-        open.finish(shared.documents, self.options.threads, self.own_contents, self.layout)
+        let Self { options, own_contents, layout, .. } = *self;
+        open.finish(shared.documents, options.threads, own_contents, layout, shared.is_quick)
     }
 }
 
@@ -378,14 +375,14 @@ fn encoding_of_binary(document: &NewDocument) -> Option<Encoded> {
 }
 
 /// Groups documents by content, and sorts the documents of a content by repository and path. Repositories share a
-/// content only if each of them has it: one whose object could not be read does not get another's text.
-fn group(documents: &[NewDocument]) -> (Vec<Content>, Vec<u32>) {
+/// content only if they may, and if each of them has it: one whose object could not be read does not get another's text.
+fn group(documents: &[NewDocument], source: Source) -> (Vec<Content>, Vec<u32>) {
     let mut of: HashMap<_, Vec<u32>> = HashMap::new();
     for (number, document) in documents.iter().enumerate() {
         let entry = &document.entry;
         let known = document.known.map(|known| (known.omitted, known.encoded));
         let named = named_encoding(entry).filter(|_| known.is_none());
-        let key = (entry.content, entry.kind, named, known);
+        let key = (entry.content, entry.kind, named, known, source.group_of(document.repository));
         of.entry(key).or_default().push(number as u32);
     }
     let mut by_content = Vec::with_capacity(documents.len());

@@ -1,23 +1,18 @@
-//! Compresses units of content with LZ4 HC and a dictionary for each segment.
+//! Compresses units of content with LZ4: quickly, or with LZ4 HC and a dictionary for each segment.
 //!
 //! Units are small, so that a search decompresses little that it does not need. Small units compress badly, which the
-//! dictionary makes up for: `docs/decisions/0004` has the measurements. It is trained by zstd's fastCover algorithm and
-//! used as plain history by `LZ4_loadDictHC` and `LZ4_decompress_safe_usingDict`.
+//! dictionary makes up for: `docs/decisions/0004` has the measurements. It is used as plain history by `LZ4_loadDictHC`
+//! and `LZ4_decompress_safe_usingDict`.
 
 use std::cell::RefCell;
-use std::ffi::{c_char, c_int, c_uint, c_void};
+use std::ffi::{c_char, c_int, c_void};
 use std::ptr::NonNull;
 
 // This crate builds the C library, but does not declare all of its functions. The others are declared below.
-use lz4_sys::LZ4_compressBound;
-use zstd::zstd_safe::zstd_sys::{
-    ZDICT_fastCover_params_t, ZDICT_isError, ZDICT_params_t, ZDICT_trainFromBuffer_fastCover,
-};
+use lz4_sys::{LZ4_compress_default, LZ4_compressBound};
 
 use crate::IndexError;
 
-/// Size limit of a dictionary. Together with a unit, it fits into LZ4's window of 64 KiB.
-pub(super) const DICTIONARY_BYTES: usize = 48 << 10;
 /// `docs/decisions/0002` has the measurements.
 const LEVEL: c_int = 3;
 
@@ -43,50 +38,6 @@ unsafe extern "C" {
         dictionary: *const c_char,
         dictionary_length: c_int,
     ) -> c_int;
-}
-
-/// Training parameters: segments of 50 bytes, whose parts of 8 bytes are counted at a quarter of the positions.
-///
-/// By default, zstd tries five segment lengths and compresses all samples with each. That takes eight times as long and
-/// compresses no better.
-const TRAINING: ZDICT_fastCover_params_t = ZDICT_fastCover_params_t {
-    k: 50,
-    d: 8,
-    f: 20,
-    accel: 4,
-    steps: 0,
-    nbThreads: 1,
-    splitPoint: 0.0,
-    shrinkDict: 0,
-    shrinkDictMaxRegression: 0,
-    zParams: ZDICT_params_t { compressionLevel: 0, notificationLevel: 0, dictID: 0 },
-};
-
-/// Trains a dictionary on adjacent samples. It is empty if there are too few samples or they have nothing in common.
-pub(super) fn train(samples: &[u8], lengths: &[usize]) -> Vec<u8> {
-    let count = c_uint::try_from(lengths.len()).unwrap_or_default();
-    if count == 0 || lengths.iter().sum::<usize>() != samples.len() {
-        return Vec::new();
-    }
-    let mut dictionary = vec![0; DICTIONARY_BYTES];
-    // SAFETY: the target is a slice of that length, and the samples are as long as the lengths say.
-    let (length, is_error) = unsafe {
-        let length = ZDICT_trainFromBuffer_fastCover(
-            dictionary.as_mut_ptr().cast(),
-            dictionary.len(),
-            samples.as_ptr().cast(),
-            lengths.as_ptr(),
-            count,
-            TRAINING,
-        );
-        (length, ZDICT_isError(length) != 0)
-    };
-    if is_error {
-        tracing::debug!(samples = count, "contents have no dictionary");
-        return Vec::new();
-    }
-    dictionary.truncate(length);
-    dictionary
 }
 
 struct Stream(NonNull<c_void>);
@@ -143,10 +94,7 @@ impl<'a> Compressor<'a> {
 
     /// Returns the stored form of a unit: compressed, or unchanged if that is not smaller.
     pub(crate) fn compress<'b>(&'b mut self, unit: &'b [u8]) -> Result<&'b [u8], IndexError> {
-        let length = length_of(unit)?;
-        // SAFETY: only computes a number.
-        let bound = unsafe { LZ4_compressBound(length) };
-        self.buffer.resize(usize::try_from(bound).unwrap_or_default(), 0);
+        let (length, bound) = make_room(unit, &mut self.buffer)?;
         self.working.reset();
         // SAFETY: both streams are live, and the dictionary's is no longer written to. Source and target are slices
         // with the passed lengths.
@@ -162,11 +110,37 @@ impl<'a> Compressor<'a> {
                 bound,
             )
         };
-        match usize::try_from(written) {
-            Ok(0) | Err(_) => Err(failed("LZ4 refused")),
-            Ok(written) if written < unit.len() => Ok(&self.buffer[..written]),
-            Ok(_) => Ok(unit),
-        }
+        smaller(unit, &self.buffer, written)
+    }
+}
+
+/// Like [`Compressor::compress`] without a dictionary. It is five times as fast, and its result is larger.
+pub(crate) fn compress_quickly<'a>(
+    unit: &'a [u8],
+    buffer: &'a mut Vec<u8>,
+) -> Result<&'a [u8], IndexError> {
+    let (length, bound) = make_room(unit, buffer)?;
+    // SAFETY: source and target are slices with the passed lengths.
+    let written = unsafe {
+        LZ4_compress_default(unit.as_ptr().cast(), buffer.as_mut_ptr().cast(), length, bound)
+    };
+    smaller(unit, buffer, written)
+}
+
+/// Resizes `buffer` for the worst case. Returns the lengths of the unit and of the buffer.
+fn make_room(unit: &[u8], buffer: &mut Vec<u8>) -> Result<(c_int, c_int), IndexError> {
+    let length = length_of(unit)?;
+    // SAFETY: only computes a number.
+    let bound = unsafe { LZ4_compressBound(length) };
+    buffer.resize(usize::try_from(bound).unwrap_or_default(), 0);
+    Ok((length, bound))
+}
+
+fn smaller<'a>(unit: &'a [u8], buffer: &'a [u8], written: c_int) -> Result<&'a [u8], IndexError> {
+    match usize::try_from(written) {
+        Ok(0) | Err(_) => Err(failed("LZ4 refused")),
+        Ok(written) if written < unit.len() => Ok(&buffer[..written]),
+        Ok(_) => Ok(unit),
     }
 }
 
@@ -256,6 +230,7 @@ impl Decoder {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
+    use super::super::dictionary::{DICTIONARY_BYTES, Samples};
     use super::*;
 
     fn texts() -> Vec<Vec<u8>> {
@@ -264,9 +239,9 @@ mod tests {
     }
 
     fn dictionary() -> Vec<u8> {
-        let texts = texts();
-        let lengths: Vec<usize> = texts.iter().map(Vec::len).collect();
-        train(&texts.concat(), &lengths)
+        let mut samples = Samples::default();
+        texts().iter().for_each(|text| samples.add(text));
+        samples.train()
     }
 
     #[test]
@@ -299,6 +274,7 @@ mod tests {
         let mut compressor = Compressor::new(&dictionary).unwrap();
         assert_eq!(compressor.compress(&noise).unwrap(), noise);
         assert_eq!(compressor.compress(b"a").unwrap(), b"a");
+        assert_eq!(compress_quickly(&noise, &mut Vec::new()).unwrap(), noise);
     }
 
     #[test]
@@ -315,11 +291,5 @@ mod tests {
         assert_eq!(read(&stored, text.len() - 1, 1, &dictionary), None);
         assert_eq!(read(&stored, text.len(), 2, &[]), None, "matches reach into the dictionary");
         assert_eq!(read(&stored, text.len(), 1, &dictionary).as_ref(), Some(text));
-    }
-
-    #[test]
-    fn too_few_samples_have_no_dictionary() {
-        assert!(train(&[], &[]).is_empty());
-        assert!(train(b"abc", &[3]).is_empty());
     }
 }

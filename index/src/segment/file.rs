@@ -79,6 +79,10 @@ impl SectionWriter {
         self.sections.push((section, self.length, 0));
     }
 
+    pub(crate) fn has(&self, section: u32) -> bool {
+        self.sections.iter().any(|(number, ..)| *number == section)
+    }
+
     pub(crate) fn section_length(&self) -> u64 {
         self.sections.last().map_or(0, |section| section.2)
     }
@@ -232,6 +236,10 @@ impl SectionFile {
 
     pub(crate) fn path(&self) -> &Path {
         &self.path
+    }
+
+    pub(crate) fn numbers(&self) -> impl Iterator<Item = u32> {
+        self.sections.iter().map(|(number, _)| *number)
     }
 
     /// Returns the range of a section in the file; empty if there is no such section.

@@ -5,7 +5,7 @@
 //! units in order. A full collector becomes a *run*: compressed lists of at most [`RUN_UNITS`] units, partitioned by
 //! gram, so that several threads can merge runs.
 
-use crate::trigram::{fold_byte, forms};
+use crate::trigram::{forms, gram};
 
 pub(crate) const GRAM_BITS: u32 = 21;
 const UNIT_BITS: u32 = 32 - GRAM_BITS;
@@ -14,7 +14,8 @@ pub(crate) const RUN_UNITS: u32 = 1 << 11;
 /// Partitions of the gram space, which are merged separately.
 pub(crate) const PARTITIONS: usize = 32;
 const PARTITION_SHIFT: u32 = GRAM_BITS - PARTITIONS.trailing_zeros();
-const GRAM_MASK: u32 = (1 << GRAM_BITS) - 1;
+/// Bits of a gram that one pass of the radix sort orders.
+const DIGIT_BITS: u32 = GRAM_BITS.div_ceil(2);
 /// Number of bytes on each side of a cut from which the grams across it are collected: three folded characters of at
 /// most four bytes.
 pub(crate) const SEAM: usize = 12;
@@ -47,20 +48,23 @@ impl Collector {
         self.folded = folded;
     }
 
-    pub(crate) fn add_form(&mut self, text: &[u8]) {
-        if text.len() < 3 {
-            return;
+    fn add_form(&mut self, text: &[u8]) {
+        self.add_trigrams(text.array_windows().copied());
+    }
+
+    pub(crate) fn add_trigrams(&mut self, trigrams: impl ExactSizeIterator<Item = [u8; 3]>) {
+        let mut count = self.unit.len();
+        self.unit.resize(count + trigrams.len(), 0);
+        let (seen, unit) = (&mut *self.seen, self.unit.as_mut_slice());
+        // The loop has no branch on whether a gram is new, since the processor could not predict one.
+        for [a, b, c] in trigrams {
+            let gram = gram(a, b, c).number();
+            let (word, bit) = (&mut seen[(gram >> 6) as usize], 1 << (gram & 63));
+            unit[count] = gram;
+            count += usize::from(*word & bit == 0);
+            *word |= bit;
         }
-        let mut gram = u32::from(fold_byte(text[0])) << 7 | u32::from(fold_byte(text[1]));
-        for byte in &text[2..] {
-            gram = (gram << 7 | u32::from(fold_byte(*byte))) & GRAM_MASK;
-            let word = &mut self.seen[(gram >> 6) as usize];
-            let bit = 1 << (gram & 63);
-            if *word & bit == 0 {
-                *word |= bit;
-                self.unit.push(gram);
-            }
-        }
+        self.unit.truncate(count);
     }
 
     pub(crate) fn distinct(&self) -> usize {
@@ -92,22 +96,27 @@ impl Collector {
     }
 }
 
-/// Sorts by gram in two stable passes: first by the lower 11 bits, then by the upper 10.
+/// Sorts by gram in two stable passes, the lower bits first.
 fn radix_sort(postings: &mut Vec<u32>, scratch: &mut Vec<u32>) {
+    const DIGITS: usize = 1 << DIGIT_BITS;
+    let digit = |posting: u32, pass: usize| {
+        (posting >> (UNIT_BITS + pass as u32 * DIGIT_BITS)) as usize % DIGITS
+    };
+    let mut starts = [[0u32; DIGITS]; 2];
+    for posting in postings.iter() {
+        starts[0][digit(*posting, 0)] += 1;
+        starts[1][digit(*posting, 1)] += 1;
+    }
     scratch.resize(postings.len(), 0);
-    for (shift, bits) in [(UNIT_BITS, 11), (UNIT_BITS + 11, GRAM_BITS - 11)] {
-        let digit = |posting: u32| (posting >> shift & ((1 << bits) - 1)) as usize;
-        let mut starts = vec![0u32; 1 << bits];
-        for posting in postings.iter() {
-            starts[digit(*posting)] += 1;
-        }
+    for (pass, starts) in starts.iter_mut().enumerate() {
         let mut sum = 0;
-        for start in &mut starts {
+        for start in starts.iter_mut() {
             sum += std::mem::replace(start, sum);
         }
+        let sorted = scratch.as_mut_slice();
         for posting in postings.iter() {
-            let start = &mut starts[digit(*posting)];
-            scratch[*start as usize] = *posting;
+            let start = &mut starts[digit(*posting, pass)];
+            sorted[*start as usize] = *posting;
             *start += 1;
         }
         std::mem::swap(postings, scratch);
@@ -219,6 +228,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::trigram::fold_byte;
 
     proptest! {
         #[test]

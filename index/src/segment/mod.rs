@@ -6,11 +6,15 @@ pub(crate) mod build;
 mod classify;
 pub(crate) mod commits;
 pub(crate) mod compression;
+mod dictionary;
 pub(crate) mod file;
+mod fours;
 pub(crate) mod grams;
 pub(crate) mod postings;
 pub(crate) mod read_symbols;
+pub(crate) mod recompress;
 pub(crate) mod sieve;
+mod sketch;
 pub(crate) mod source;
 pub(crate) mod symbols;
 pub(crate) mod tables;
@@ -33,6 +37,7 @@ use self::compression::decompress;
 use self::file::SectionFile;
 use self::postings::ListReader;
 use self::sieve::{NARROWEST, Sieve};
+use self::sketch::Sketch;
 use self::tables::{
     Blob, CONTENT_LISTS, Document, Encoded, Layout, Meta, PATH_BLOCK, PATH_LISTS, Piece, READING,
     Record, Table, Unit, flag, section,
@@ -40,6 +45,7 @@ use self::tables::{
 use self::tickets::Tickets;
 use self::unit_documents::UnitDocuments;
 use self::unit_owners::UnitOwners;
+pub(crate) use self::write::file_name;
 use self::zstd_units::ZstdDecompressor;
 use crate::IndexError;
 use crate::bits::Bits;
@@ -71,6 +77,7 @@ pub(crate) struct Segment {
     base_priors: OnceLock<Vec<(u8, Bits)>>,
     unit_documents: OnceLock<UnitDocuments>,
     unit_owners: OnceLock<UnitOwners>,
+    sketch: OnceLock<Sketch>,
     tickets: OnceLock<Tickets>,
     commits: OnceLock<Commits>,
     zstd: OnceLock<ZstdDecompressor>,
@@ -103,6 +110,7 @@ impl Segment {
             base_priors: OnceLock::new(),
             unit_documents: OnceLock::new(),
             unit_owners: OnceLock::new(),
+            sketch: OnceLock::new(),
             tickets: OnceLock::new(),
             commits: OnceLock::new(),
             zstd: OnceLock::new(),
@@ -230,6 +238,10 @@ impl Segment {
     /// Whether units have texts of several repositories, as in segments of earlier versions.
     pub(crate) fn mixes_repositories(&self) -> bool {
         !self.meta.own_units && self.meta.repositories.len() > 1
+    }
+
+    pub(crate) fn sketch(&self, view: &View) -> &Sketch {
+        self.sketch.get_or_init(|| Sketch::new(view))
     }
 
     pub(crate) fn tickets(&self, view: &View) -> &Tickets {

@@ -10,15 +10,14 @@ use std::fs::File;
 use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bitpacking::{BitPacker, BitPacker4x};
-use parking_lot::Mutex;
 
 use super::file::{SectionFile, SectionWriter};
 use super::grams::{PARTITIONS, Run, RunCursor, read_varint, write_varint};
 use crate::IndexError;
 use crate::bits::Bits;
+use crate::parallel::map_in_order;
 
 const INLINE: u32 = 1 << 31;
 /// A list with more than one in this many units is a bitmap.
@@ -61,29 +60,18 @@ impl RunFile {
         Ok(())
     }
 
-    pub(crate) fn merge(&self, units: u32, threads: usize) -> Result<Lists, IndexError> {
-        let next = AtomicUsize::new(0);
-        let done: Mutex<Vec<Option<Result<Lists, IndexError>>>> =
-            Mutex::new((0..PARTITIONS).map(|_| None).collect());
-        std::thread::scope(|scope| {
-            for _ in 0..threads.max(1) {
-                scope.spawn(|| {
-                    loop {
-                        let partition = next.fetch_add(1, Ordering::Relaxed);
-                        if partition >= PARTITIONS {
-                            break;
-                        }
-                        let lists = self.merge_partition(partition, units);
-                        done.lock()[partition] = Some(lists);
-                    }
-                });
-            }
-        });
-        let mut all = Lists::default();
-        for part in done.lock().drain(..).flatten() {
-            all.append(part?)?;
-        }
-        Ok(all)
+    /// Writes the lists of all runs. Only the grams and a few partitions are in memory at a time.
+    pub(crate) fn merge(
+        &self,
+        units: u32,
+        threads: usize,
+        writer: &mut SectionWriter,
+        sections: ListSections,
+    ) -> Result<(), IndexError> {
+        let mut lists = ListWriter::new(writer, sections);
+        let merge = |(): &mut (), partition| self.merge_partition(partition, units);
+        map_in_order(PARTITIONS, threads, || Ok(()), merge, |part| lists.append(part))?;
+        lists.finish()
     }
 
     fn merge_partition(&self, partition: usize, units: u32) -> Result<Lists, IndexError> {
@@ -134,7 +122,7 @@ fn unnamed_file(folder: &Path) -> std::io::Result<File> {
 }
 
 #[derive(Default)]
-pub(crate) struct Lists {
+struct Lists {
     grams: Vec<u32>,
     places: Vec<u32>,
     bytes: Vec<u8>,
@@ -150,30 +138,35 @@ impl Lists {
         self.places.push(self.bytes.len() as u32);
         encode(list, units, &mut self.bytes);
     }
+}
 
-    fn append(&mut self, other: Self) -> Result<(), IndexError> {
-        let base = self.bytes.len();
-        // Offsets have 31 bits, so the limit on a segment's units must keep its lists below 2 GiB.
-        debug_assert!(base + other.bytes.len() < INLINE as usize);
-        self.grams.extend(other.grams);
-        self.places.extend(
-            other
-                .places
-                .into_iter()
-                .map(|place| if place & INLINE == 0 { place + base as u32 } else { place }),
-        );
-        self.bytes.extend(other.bytes);
-        Ok(())
+struct ListWriter<'a> {
+    writer: &'a mut SectionWriter,
+    sections: ListSections,
+    grams: Vec<u32>,
+    places: Vec<u32>,
+}
+
+impl<'a> ListWriter<'a> {
+    fn new(writer: &'a mut SectionWriter, sections: ListSections) -> Self {
+        writer.begin(sections.lists);
+        Self { writer, sections, grams: Vec::new(), places: Vec::new() }
     }
 
-    pub(crate) fn write(
-        &self,
-        writer: &mut SectionWriter,
-        sections: ListSections,
-    ) -> Result<(), IndexError> {
-        writer.section(sections.grams, &little_endian(&self.grams))?;
-        writer.section(sections.places, &little_endian(&self.places))?;
-        writer.section(sections.lists, &self.bytes)
+    /// Adds lists whose grams follow those added before.
+    fn append(&mut self, lists: Lists) -> Result<(), IndexError> {
+        let base = self.writer.section_length();
+        // Offsets have 31 bits, so the limit on a segment's units must keep its lists below 2 GiB.
+        debug_assert!(base + (lists.bytes.len() as u64) < u64::from(INLINE));
+        let moved = |place: u32| if place & INLINE == 0 { place + base as u32 } else { place };
+        self.grams.extend(lists.grams);
+        self.places.extend(lists.places.into_iter().map(moved));
+        self.writer.append(&lists.bytes)
+    }
+
+    fn finish(self) -> Result<(), IndexError> {
+        self.writer.section(self.sections.grams, &little_endian(&self.grams))?;
+        self.writer.section(self.sections.places, &little_endian(&self.places))
     }
 }
 
@@ -376,7 +369,9 @@ mod tests {
                 all.push(*gram, &units.iter().copied().collect::<Vec<_>>(), 3000);
             }
             let mut writer = SectionWriter::create(&path).unwrap();
-            all.write(&mut writer, SECTIONS).unwrap();
+            let mut list_writer = ListWriter::new(&mut writer, SECTIONS);
+            list_writer.append(all).unwrap();
+            list_writer.finish().unwrap();
             writer.finish().unwrap();
             let file = SectionFile::open(&path).unwrap();
             let reader = ListReader::open(&file, SECTIONS, 3000).unwrap();

@@ -1,10 +1,9 @@
 //! Writes a segment's symbol file. Several threads parse contents, and the results are written in order.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -17,12 +16,12 @@ use crate::IndexError;
 use crate::document::OmitReason;
 use crate::languages::Language;
 use crate::options::{ShardOptions, yield_to_searches};
+use crate::parallel::map_in_order;
 use crate::symbols::{Extractor, Limits};
 
-/// Blobs that a thread takes at a time.
-const BATCH: u32 = 64;
-/// Number of batches that may wait to be written.
-const WAITING: usize = 4;
+/// Limits on the blobs that a thread takes at a time. Their symbols wait in memory until they are written.
+const BATCH_BLOBS: usize = 64;
+const BATCH_BYTES: u64 = 1 << 20;
 
 /// Only one content of at least this size is parsed at a time in the whole process, since a syntax tree can take tens
 /// of times as much memory.
@@ -43,71 +42,44 @@ pub(crate) struct SymbolReader<'a> {
 impl SymbolReader<'_> {
     /// Writes and syncs the file. If this fails or is cancelled, no file is left.
     pub(crate) fn write(&self, path: &Path) -> Result<(), IndexError> {
-        let next = AtomicU32::new(0);
-        let stop = AtomicBool::new(false);
-        let (sender, receiver) = sync_channel(WAITING);
-        std::thread::scope(|scope| {
-            for _ in 0..self.options.threads.max(1) {
-                let sender = sender.clone();
-                scope.spawn(|| self.work(&next, &stop, sender));
+        let batches = self.batches();
+        let start = || {
+            yield_to_searches(self.options.nice);
+            Ok((Extractor::new(), Vec::new()))
+        };
+        let read = |(extractor, content): &mut (Extractor, Vec<u8>), number: usize| {
+            if (self.cancelled)() {
+                return Err(IndexError::Cancelled);
             }
-            drop(sender);
-            let written = self.collect(&receiver, path);
-            stop.store(true, Ordering::Relaxed);
-            // Unblocks threads that wait to send a batch, so that they see `stop`.
-            drop(receiver);
-            written
-        })?
-        .finish()
-    }
-
-    fn work(
-        &self,
-        next: &AtomicU32,
-        stop: &AtomicBool,
-        sender: SyncSender<Result<(u32, Vec<BlobSymbols>), IndexError>>,
-    ) {
-        yield_to_searches(self.options.nice);
-        let mut extractor = Extractor::new();
-        let mut content = Vec::new();
-        loop {
-            let first = next.fetch_add(BATCH, Ordering::Relaxed);
-            if first >= self.view.blobs.len() || stop.load(Ordering::Relaxed) {
-                return;
-            }
-            let end = self.view.blobs.len().min(first + BATCH);
-            let batch = (first..end).map(|blob| self.blob(blob, &mut extractor, &mut content));
-            let batch = if (self.cancelled)() {
-                Err(IndexError::Cancelled)
-            } else {
-                batch.collect::<Result<Vec<_>, _>>().map(|batch| (first, batch))
-            };
+            let blobs = batches[number].clone().map(|blob| self.blob(blob, extractor, content));
+            let blobs = blobs.collect::<Result<Vec<_>, _>>();
             // Starts before this batch, to include the pages at the borders between batches.
-            self.view.release_blobs(first.saturating_sub(4 * BATCH)..end);
-            if sender.send(batch).is_err() {
-                return;
-            }
-        }
+            self.view.release_blobs(batches[number.saturating_sub(4)].start..batches[number].end);
+            blobs
+        };
+        let mut writer = SymbolWriter::create(path)?;
+        let write = |blobs: Vec<BlobSymbols>| blobs.iter().try_for_each(|blob| writer.add(blob));
+        map_in_order(batches.len(), self.options.threads, start, read, write)?;
+        writer.finish()
     }
 
-    /// Receives batches in any order and writes them in the order of blobs.
-    fn collect(
-        &self,
-        receiver: &Receiver<Result<(u32, Vec<BlobSymbols>), IndexError>>,
-        path: &Path,
-    ) -> Result<SymbolWriter, IndexError> {
-        let mut writer = SymbolWriter::create(path)?;
-        let mut early = BTreeMap::new();
-        let mut wanted = 0;
-        for batch in receiver {
-            let (first, blobs) = batch?;
-            early.insert(first, blobs);
-            while let Some(blobs) = early.remove(&wanted) {
-                blobs.iter().try_for_each(|blob| writer.add(blob))?;
-                wanted += blobs.len() as u32;
+    fn batches(&self) -> Vec<Range<u32>> {
+        let mut batches: Vec<Range<u32>> = Vec::new();
+        let mut bytes = 0;
+        for blob in 0..self.view.blobs.len() {
+            let length = u64::from(self.view.blobs.get(blob).length);
+            match batches.last_mut() {
+                Some(last) if last.len() < BATCH_BLOBS && bytes + length <= BATCH_BYTES => {
+                    last.end += 1;
+                    bytes += length;
+                }
+                _ => {
+                    batches.push(blob..blob + 1);
+                    bytes = length;
+                }
             }
         }
-        Ok(writer)
+        batches
     }
 
     fn blob(

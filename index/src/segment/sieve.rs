@@ -16,8 +16,6 @@ const WORDS: usize = ROWS / 64;
 const LEAST_UNITS: usize = 48;
 /// How many times the number of rows may be halved.
 pub(crate) const NARROWEST: usize = 3;
-/// Bits of four folded bytes.
-const SLOTS: u32 = (1 << 28) - 1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Sieve {
@@ -30,6 +28,11 @@ pub(crate) struct Sieve {
 impl Sieve {
     pub(crate) fn stride(&self) -> usize {
         self.units.div_ceil(64) as usize * 8
+    }
+
+    /// Returns the size of all rows. `narrowing` is how many times their number was halved.
+    pub(crate) fn bytes(&self, narrowing: usize) -> usize {
+        (ROWS >> narrowing) * self.stride()
     }
 }
 
@@ -59,31 +62,25 @@ impl SieveBuilder {
         Self { unit: Box::new([0; WORDS]), ended: Vec::new() }
     }
 
-    /// Adds one of the [`forms`](crate::trigram::forms) of a text. No characters are combined with those of other
-    /// texts.
-    pub(crate) fn add_form(&mut self, text: &[u8]) {
-        let (mut slots, mut written, mut upper) = (0u32, 0u32, 0u32);
-        for (at, byte) in text.iter().enumerate() {
-            slots = (slots << 7 | u32::from(fold_byte(*byte))) & SLOTS;
-            written = written << 8 | u32::from(*byte);
-            upper = upper << 1 | u32::from(byte.is_ascii_uppercase());
-            if at >= 3 {
-                self.set(folded_row(slots));
-            }
-            if upper & 0xf != 0 {
-                let [first, rest @ ..] = written.to_be_bytes();
-                let three =
-                    if at >= 2 { written_row([0, rest[0], rest[1], rest[2]]) } else { None };
-                let four =
-                    if at >= 3 { written_row([first, rest[0], rest[1], rest[2]]) } else { None };
-                three.into_iter().chain(four).for_each(|row| self.set(row));
-            }
+    /// Adds the first three bytes of a text, which no four bytes end with.
+    pub(crate) fn add_start(&mut self, [a, b, c]: [u8; 3]) {
+        self.set(written_row([0, a, b, c]));
+    }
+
+    pub(crate) fn add_fours(&mut self, fours: &[[u8; 4]]) {
+        for four @ [_, a, b, c] in fours.iter().copied() {
+            let slots = four.iter().fold(0, |slots, byte| slots << 7 | u32::from(fold_byte(*byte)));
+            self.set(Some(folded_row(slots)));
+            self.set(written_row(four));
+            self.set(written_row([0, a, b, c]));
         }
     }
 
     #[inline]
-    fn set(&mut self, row: usize) {
-        self.unit[row / 64] |= 1 << (row % 64);
+    fn set(&mut self, row: Option<usize>) {
+        if let Some(row) = row {
+            self.unit[row / 64] |= 1 << (row % 64);
+        }
     }
 
     pub(crate) fn end_unit(&mut self) {
@@ -172,7 +169,8 @@ mod tests {
         let mut builder = SieveBuilder::new();
         for narrowing in 0..=NARROWEST {
             for unit in 0..100 {
-                builder.add_form(format!("number {unit:04}").as_bytes());
+                let text = format!("number {unit:04}");
+                builder.add_fours(&Vec::from_iter(text.as_bytes().array_windows().copied()));
                 builder.end_unit();
             }
             let rows = builder.take(narrowing);

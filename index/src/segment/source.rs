@@ -1,8 +1,13 @@
 //! The source of texts for a new segment.
 
+use std::collections::HashMap;
+
 use super::build::NewDocument;
 use super::{LastUnit, View};
-use crate::document::{ContentReader, ContentSource, ReadError};
+use crate::document::{ContentReader, ContentSource, ReadError, RepositoryId};
+
+/// For each repository that may share contents with others, one that stands for all of them.
+pub(crate) type Groups = HashMap<RepositoryId, RepositoryId>;
 
 /// A source of texts. A document's text only comes from what its own repository supplied.
 #[derive(Clone, Copy)]
@@ -10,24 +15,32 @@ pub(crate) enum Source<'a> {
     /// Contents of the repository to which all documents belong.
     Repository(&'a dyn ContentSource),
     /// Segments to merge. Each document has the location of its text in them.
-    Segments(&'a [View<'a>]),
+    Segments(&'a [View<'a>], &'a Groups),
 }
 
 impl<'a> Source<'a> {
     pub(crate) fn reader(&self) -> Result<Reader<'a>, ReadError> {
         match self {
             Self::Repository(source) => source.reader().map(Reader::Repository),
-            Self::Segments(segments) => Ok(Reader::Segments(segments, LastUnit::default())),
+            Self::Segments(segments, _) => Ok(Reader::Segments(segments, LastUnit::default())),
+        }
+    }
+
+    /// Returns the same id for all repositories that may share contents.
+    pub(crate) fn group_of(&self, repository: RepositoryId) -> RepositoryId {
+        match self {
+            Self::Segments(_, groups) => groups.get(&repository).copied().unwrap_or(repository),
+            Self::Repository(_) => repository,
         }
     }
 
     /// Returns the position of a document's text. Texts are read in ascending order of it.
     pub(crate) fn locality(&self, document: &NewDocument) -> u64 {
         match (self, &document.known) {
-            (Self::Segments(_), Some(known)) => {
+            (Self::Segments(..), Some(known)) => {
                 (known.place.segment as u64) << 32 | u64::from(known.place.blob)
             }
-            (Self::Segments(_), None) => 0,
+            (Self::Segments(..), None) => 0,
             (Self::Repository(source), _) => source.locality(&document.entry.content),
         }
     }

@@ -1,10 +1,12 @@
 //! The fixed-size records of a segment and the numbers of its sections.
 
 use std::ops::Range;
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
 use super::postings::ListSections;
+use crate::IndexError;
 use crate::encoding::Encoding;
 
 /// Section numbers, which must never get another meaning.
@@ -79,6 +81,17 @@ pub(crate) struct Meta {
     pub(crate) reading: u32,
     #[serde(default, skip_serializing_if = "Layout::is_code")]
     pub(crate) layout: Layout,
+    /// Whether the units were compressed quickly, and are still to be [recompressed](super::recompress).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_quick: bool,
+}
+
+impl Meta {
+    /// `path` is the segment's, for an error.
+    pub(super) fn encode(&self, path: &Path) -> Result<Vec<u8>, IndexError> {
+        serde_json::to_vec(self)
+            .map_err(|error| IndexError::io("cannot encode", path)(error.into()))
+    }
 }
 
 /// How a segment stores its documents.

@@ -6,7 +6,7 @@ use super::block::BlockOutput;
 use super::build::{Built, NewDocument};
 use super::file::SectionWriter;
 use super::grams::{Collector, RUN_UNITS};
-use super::postings::{Lists, RunFile, little_endian};
+use super::postings::{RunFile, little_endian};
 use super::sieve::{NARROWEST, Sieve};
 use super::tables::{
     Blob, CONTENT_LISTS, Document, Encoded, Layout, Meta, NO_LANGUAGE, PATH_BLOCK, PATH_LISTS,
@@ -48,6 +48,10 @@ fn number_of(languages: &mut Vec<Language>, language: Language) -> u16 {
     }) as u16
 }
 
+pub(crate) fn file_name(id: u64) -> String {
+    format!("{id:010}.segment")
+}
+
 pub(crate) struct OpenSegment {
     id: u64,
     path: PathBuf,
@@ -69,7 +73,7 @@ pub(crate) struct OpenSegment {
 
 impl OpenSegment {
     pub(crate) fn create(folder: &Path, id: u64, dictionary: &[u8]) -> Result<Self, IndexError> {
-        let path = folder.join(format!("{id:010}.segment"));
+        let path = folder.join(file_name(id));
         let mut writer = SectionWriter::create(&path)?;
         writer.section(section::DICTIONARY, dictionary)?;
         writer.begin(section::CONTENT);
@@ -170,9 +174,10 @@ impl OpenSegment {
         threads: usize,
         own_contents: bool,
         layout: Layout,
+        is_quick: bool,
     ) -> Result<Built, IndexError> {
         let units = self.units();
-        self.runs.merge(units, threads)?.write(&mut self.writer, CONTENT_LISTS)?;
+        self.runs.merge(units, threads, &mut self.writer, CONTENT_LISTS)?;
         let languages = &self.languages;
         self.documents.sort_by(|a, b| {
             let key = |(number, record): &(u32, Document)| {
@@ -197,6 +202,7 @@ impl OpenSegment {
             own_units: true,
             reading: READING,
             layout,
+            is_quick,
         };
         self.write_documents(input, &mut meta)?;
         self.writer.section(section::UNITS, &encode(&self.units))?;
@@ -213,12 +219,7 @@ impl OpenSegment {
         for (number, sieves) in (section::SIEVES..).zip(&self.sieves) {
             self.writer.section(number, &encode(sieves))?;
         }
-        let text = serde_json::to_vec(&meta).map_err(|error| IndexError::Io {
-            action: "cannot encode",
-            path: self.path.clone(),
-            source: error.into(),
-        })?;
-        self.writer.section(section::META, &text)?;
+        self.writer.section(section::META, &meta.encode(&self.path)?)?;
         let omitted = self.blobs.iter().filter(|blob| blob.omitted != 0).count() as u64;
         Ok(Built {
             id: self.id,
@@ -270,8 +271,7 @@ impl OpenSegment {
                 }
             }
         }
-        let lists: Lists = runs.merge(blocks, 1)?;
-        lists.write(&mut self.writer, PATH_LISTS)?;
+        runs.merge(blocks, 1, &mut self.writer, PATH_LISTS)?;
         self.writer.section(section::DOCUMENTS, &encode(&records))?;
         self.writer.section(section::PATHS, &paths)?;
         let mut by_blob: Vec<u32> = (0..records.len() as u32).collect();

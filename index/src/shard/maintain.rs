@@ -1,19 +1,22 @@
-//! Background work: extracting symbols and merging segments, one step at a time.
+//! Background work: extracting symbols, and merging and recompressing segments, one step at a time.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use super::Shard;
+use super::manifest::SegmentEntry;
 use super::merge::known_symbols;
+use super::sharing::{Sharing, overlapping};
 use super::snapshot::{Loaded, Snapshot};
 use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::options::release_memory;
-use crate::segment::Segment;
 use crate::segment::block::UNIT_BYTES;
 use crate::segment::file::discard;
 use crate::segment::read_symbols::{KnownSymbols, SymbolReader};
+use crate::segment::recompress::recompress;
+use crate::segment::{Segment, file_name};
 
 /// Segments with less content than this, times the merge factor, are small. Merging them is cheap. Larger ones are
 /// merged with others of their size class.
@@ -30,15 +33,20 @@ pub enum Maintenance {
     Idle,
     /// The symbols of a segment were extracted.
     Symbols,
-    /// Segments were merged.
+    /// Segments were merged, or one was rewritten.
     Merged,
 }
 
 impl Shard {
-    /// Runs the first task that is due, in this order: merging many small segments, extracting the symbols of a segment
-    /// that has none, any other merge, and extracting symbols again, because an older extractor found them or
-    /// [`Shard::retry_symbols`] was called. Searches and updates continue meanwhile with the old symbols. This blocks;
-    /// call it repeatedly until it returns [`Maintenance::Idle`].
+    /// Runs the first task that is due, in this order:
+    ///
+    /// 1. merging many small segments, or segments with many of the same contents;
+    /// 2. extracting the symbols of a segment that has none;
+    /// 3. any other merge;
+    /// 4. recompressing a segment that was compressed quickly;
+    /// 5. extracting symbols again, because an older extractor found them or [`Shard::retry_symbols`] was called.
+    ///
+    /// Searches and updates continue meanwhile. This blocks; call it repeatedly until it returns [`Maintenance::Idle`].
     ///
     /// # Errors
     /// [`IndexError::Cancelled`] when `cancelled` returns true, [`IndexError::Closed`], or the error of the failed
@@ -47,24 +55,21 @@ impl Shard {
         &self,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
+        self.maintain_sharing(Sharing::default(), cancelled)
+    }
+
+    /// Like [`Shard::maintain`], with a choice of the repositories that may share contents.
+    ///
+    /// # Errors
+    /// As [`Shard::maintain`].
+    pub fn maintain_sharing(
+        &self,
+        sharing: Sharing,
+        cancelled: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Maintenance, IndexError> {
         let _writing = self.writing()?;
         let _maintenance = self.maintenance.lock();
-        let cancelled = &|| self.gate.is_closed() || cancelled();
-        let snapshot = self.snapshot();
-        let smallest = |is_due: fn(&&Loaded) -> bool| {
-            let segments = snapshot.segments.iter().filter(|_| self.is_of_code());
-            segments.filter(is_due).min_by_key(|loaded| loaded.entry.bytes)
-        };
-        let read = |loaded| self.read_symbols(loaded, cancelled).map(|()| Maintenance::Symbols);
-        let result = if let Some(inputs) = self.many_small(&snapshot) {
-            self.merge(&inputs, cancelled)
-        } else if let Some(loaded) = smallest(|loaded| loaded.symbols.is_none()) {
-            read(loaded)
-        } else if let Some(inputs) = self.due_merge(&snapshot) {
-            self.merge(&inputs, cancelled)
-        } else {
-            smallest(|loaded| loaded.symbols_due()).map_or(Ok(Maintenance::Idle), read)
-        };
+        let result = self.run_due_task(sharing, &|| self.gate.is_closed() || cancelled());
         if let Err(error) = &result {
             self.report(error);
         }
@@ -72,6 +77,64 @@ impl Shard {
             release_memory();
         }
         self.ended(result)
+    }
+
+    fn run_due_task(
+        &self,
+        sharing: Sharing,
+        cancelled: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Maintenance, IndexError> {
+        let snapshot = self.snapshot();
+        let groups = sharing.groups(&snapshot);
+        let smallest = |is_due: fn(&&Loaded) -> bool| {
+            let segments = snapshot.segments.iter().filter(|_| self.is_of_code());
+            segments.filter(is_due).min_by_key(|loaded| loaded.entry.bytes)
+        };
+        let read = |loaded| self.read_symbols(loaded, cancelled).map(|()| Maintenance::Symbols);
+        let merge = |inputs: Vec<Loaded>| self.merge(&inputs, &groups, cancelled);
+        if let Some(inputs) = self.many_small(&snapshot) {
+            merge(inputs)
+        } else if let Some(inputs) = overlapping(&snapshot, &groups, self.merge_limit())? {
+            merge(inputs)
+        } else if let Some(loaded) = smallest(|loaded| loaded.symbols.is_none()) {
+            read(loaded)
+        } else if let Some(inputs) = self.due_merge(&snapshot) {
+            merge(inputs)
+        } else if let Some(loaded) = smallest(|loaded| loaded.segment.meta.is_quick) {
+            self.recompress(loaded, cancelled).map(|()| Maintenance::Merged)
+        } else {
+            smallest(|loaded| loaded.symbols_due()).map_or(Ok(Maintenance::Idle), read)
+        }
+    }
+
+    fn recompress(
+        &self,
+        loaded: &Loaded,
+        cancelled: &(dyn Fn() -> bool + Sync),
+    ) -> Result<(), IndexError> {
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        let path = self.folder.join(file_name(id));
+        let bytes = recompress(&loaded.segment.view()?, &path, &self.options, cancelled)?;
+        fail::fail_point!("recompress-before-commit");
+        self.commit_file(loaded, &path, |entry| (entry.id, entry.bytes) = (id, bytes))
+    }
+
+    /// Commits a new file of a segment, or removes the file if the segment was removed meanwhile.
+    fn commit_file(
+        &self,
+        loaded: &Loaded,
+        path: &Path,
+        change: impl FnOnce(&mut SegmentEntry),
+    ) -> Result<(), IndexError> {
+        let _commit = self.commit.lock();
+        let mut manifest = self.snapshot().manifest.clone();
+        let Some(entry) = manifest.segments.iter_mut().find(|entry| entry.id == loaded.entry.id)
+        else {
+            discard(path);
+            return Ok(());
+        };
+        change(entry);
+        self.commit_or_discard(manifest, Ok(()))
     }
 
     pub(super) fn symbols_path(&self, number: u64) -> PathBuf {
@@ -93,21 +156,10 @@ impl Shard {
         let number = self.write_symbols(&loaded.segment, &known, cancelled)?;
         let path = self.symbols_path(number);
         fail::fail_point!("symbols-before-commit");
-        let _commit = self.commit.lock();
-        let mut manifest = self.snapshot().manifest.clone();
-        let entry = manifest.segments.iter_mut().find(|entry| entry.id == loaded.entry.id);
-        match entry {
-            Some(entry) => {
-                entry.symbols = Some(number);
-                entry.retry_symbols = false;
-                self.commit_or_discard(manifest, Ok(()))
-            }
-            // A merge has removed the segment meanwhile.
-            None => {
-                discard(&path);
-                Ok(())
-            }
-        }
+        self.commit_file(loaded, &path, |entry| {
+            entry.symbols = Some(number);
+            entry.retry_symbols = false;
+        })
     }
 
     /// Makes [`Shard::maintain`] parse those files of a repository again that lack definitions.

@@ -123,7 +123,7 @@ impl SegmentEntry {
     }
 
     pub(crate) fn segment_file(&self) -> String {
-        format!("{:010}.segment", self.id)
+        crate::segment::file_name(self.id)
     }
 
     pub(crate) fn live_file(&self) -> String {

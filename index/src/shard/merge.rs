@@ -17,7 +17,7 @@ use crate::languages::Language;
 use crate::options::ProgressSink;
 use crate::segment::build::{BlobLocation, Builder, Built, NewDocument, StoredFacts};
 use crate::segment::read_symbols::KnownSymbols;
-use crate::segment::source::Source;
+use crate::segment::source::{Groups, Source};
 use crate::segment::symbols::SymbolFile;
 use crate::segment::tables::Layout;
 use crate::segment::{Segment, TextId, View};
@@ -32,6 +32,7 @@ impl Shard {
     pub(super) fn merge(
         &self,
         inputs: &[Loaded],
+        groups: &Groups,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
         let merge = Merge::of(inputs)?;
@@ -39,7 +40,7 @@ impl Shard {
         let builder = Builder {
             folder: &self.folder,
             options: &self.options,
-            source: Source::Segments(&merge.inputs),
+            source: Source::Segments(&merge.inputs, groups),
             progress: &progress,
             repository: "a merge",
             next_id: &self.next_id,

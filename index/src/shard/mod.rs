@@ -21,6 +21,7 @@ mod own_contents;
 pub(crate) mod past;
 mod scratch;
 mod set;
+mod sharing;
 pub(crate) mod snapshot;
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
@@ -53,6 +54,7 @@ pub use self::past::{CommitSource, RevisionSource};
 pub use self::scratch::Scratch;
 pub use self::set::ShardSet;
 pub(crate) use self::set::shard_number;
+pub use self::sharing::Sharing;
 pub use self::snapshot::Snapshot;
 use crate::IndexError;
 use crate::document::{

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, RwLock};
 use uuid::Uuid;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::past::{PastRevisions, RevisionSource};
 use super::{Scratch, Shard, count};
@@ -101,6 +101,30 @@ impl ShardSet {
     /// Number of the shard that a repository belongs to.
     pub fn number_of(&self, id: RepositoryId) -> u32 {
         shard_number(id, self.count)
+    }
+
+    /// Returns an id for a new repository, whose shard follows from the tenant and the last part of its name or URL.
+    /// Forks usually keep that part, so they get the same shard, which can [store their contents once](crate::Sharing).
+    pub fn new_id(&self, tenant: &str, name: &str) -> RepositoryId {
+        self.id_of_attempt(tenant, name, 0)
+    }
+
+    /// Returns [`ShardSet::new_id`], and then endless alternatives for the case that its shard is unavailable.
+    pub fn new_ids(&self, tenant: &str, name: &str) -> impl Iterator<Item = RepositoryId> {
+        (0..).map(move |attempt| self.id_of_attempt(tenant, name, attempt))
+    }
+
+    fn id_of_attempt(&self, tenant: &str, name: &str, attempt: u64) -> RepositoryId {
+        let last = name.rsplit(['/', ':']).find(|part| !matches!(*part, "" | ".git"));
+        let last = last.unwrap_or_default().to_lowercase();
+        let key = format!("{tenant}/{}", last.trim_end_matches(".git"));
+        let shard = (xxh3_64_with_seed(key.as_bytes(), attempt) % u64::from(self.count)) as u32;
+        // Counting up the last bits of one id, which are random, is faster than making thousands of ids.
+        let mut id = RepositoryId(Uuid::now_v7());
+        while self.number_of(id) != shard {
+            id = RepositoryId(Uuid::from_u128(id.0.as_u128().wrapping_add(1)));
+        }
+        id
     }
 
     /// The shard that a repository belongs to.

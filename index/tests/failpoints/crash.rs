@@ -2,14 +2,15 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use aeterna_index::{Maintenance, NoProgress};
 use fail::FailScenario;
 
 use crate::script::{OPERATIONS, State, check_files, finish, open, operation, state, states};
-use crate::support::Memory;
+use crate::support::{Memory, all, files_of, info, many_files, replace, settle};
 
 /// Variable with the folder for the child process. Without it, the child's test does nothing.
 const FOLDER: &str = "AETERNA_CRASH_FOLDER";
@@ -21,11 +22,9 @@ const JOURNAL: &str = "journal";
 /// Exit status of a child that completed the script.
 const FINISHED: i32 = 33;
 
-/// Not a test by itself: a child process that runs the script until it dies.
-#[test]
-fn child() {
-    let Some(folder) = std::env::var_os(FOLDER) else { return };
-    let folder = Path::new(&folder);
+/// In a child process, prepares its death and returns its folder.
+fn folder_of_child() -> Option<PathBuf> {
+    let folder = std::env::var_os(FOLDER)?;
     let pass: u32 = std::env::var(PASS).unwrap().parse().unwrap();
     let passes = AtomicU32::new(0);
     fail::cfg_callback(std::env::var(POINT).unwrap(), move || {
@@ -34,6 +33,13 @@ fn child() {
         }
     })
     .unwrap();
+    Some(folder.into())
+}
+
+/// Not a test by itself: a child process that runs the script until it dies.
+#[test]
+fn child() {
+    let Some(folder) = folder_of_child() else { return };
     let mut journal =
         OpenOptions::new().create(true).append(true).open(folder.join(JOURNAL)).unwrap();
     let (set, source) = (open(&folder.join("index")).unwrap(), Memory::default());
@@ -44,10 +50,18 @@ fn child() {
     std::process::exit(FINISHED);
 }
 
-/// Runs the script in a process that dies at this pass. Returns whether it died.
-fn dies(folder: &Path, point: &str, pass: u32) -> bool {
+/// Not a test by itself: a child process that maintains an index until it dies.
+#[test]
+fn maintaining_child() {
+    let Some(folder) = folder_of_child() else { return };
+    settle(&open(&folder).unwrap());
+    std::process::exit(FINISHED);
+}
+
+/// Runs a child test in a process that dies at this pass. Returns whether it died.
+fn dies(child: &str, folder: &Path, point: &str, pass: u32) -> bool {
     let status = Command::new(std::env::current_exe().unwrap())
-        .args(["crash::child", "--exact", "--test-threads=1"])
+        .args([child, "--exact", "--test-threads=1"])
         .env(FOLDER, folder)
         .env(POINT, point)
         .env(PASS, pass.to_string())
@@ -77,7 +91,7 @@ fn check_point(point: &str, step: u32, states: &[State]) -> u32 {
     let mut deaths = 0;
     for pass in (1..).step_by(step as usize) {
         let folder = tempfile::tempdir().unwrap();
-        if !dies(folder.path(), point, pass) {
+        if !dies("crash::child", folder.path(), point, pass) {
             break;
         }
         deaths += 1;
@@ -104,6 +118,32 @@ fn a_crash_at_any_point_loses_nothing() {
     ] {
         let deaths = check_point(point, step, &states);
         assert!(deaths >= least, "{point}: the script comes by only {deaths} times");
+    }
+    scenario.teardown();
+}
+
+#[test]
+fn a_crash_while_recompressing_loses_nothing() {
+    let scenario = FailScenario::setup();
+    let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
+    let set = open(folder.path()).unwrap();
+    let update = replace(&info(1, "a/b"), "1", many_files(&source));
+    set.shards()[0].apply(&update, &source, &NoProgress).unwrap();
+    assert_eq!(set.shards()[0].maintain(&|| false).unwrap(), Maintenance::Symbols);
+    let (quick, results) = (set.shards()[0].bytes(), all(&set, "sym:device_7").results);
+    drop(set);
+    for (point, pass, is_committed) in [
+        ("segment-write", 2, false),
+        ("recompress-before-commit", 1, false),
+        ("manifest-before-rename", 1, false),
+        ("commit-after-manifest", 1, true),
+    ] {
+        assert!(dies("crash::maintaining_child", folder.path(), point, pass), "{point}");
+        let set = open(folder.path()).unwrap();
+        assert_eq!(set.shards()[0].bytes() < quick, is_committed, "{point}");
+        assert_eq!(all(&set, "sym:device_7").results, results, "{point}");
+        // The manifest, the segment, its live set and its symbols.
+        assert_eq!(files_of(&folder.path().join("0000")).len(), 4, "{point}");
     }
     scenario.teardown();
 }

@@ -112,6 +112,16 @@ pub fn file(path: impl AsRef<[u8]>, content: ContentId) -> FileEntry {
     }
 }
 
+/// Returns so many files that an update with them is compressed quickly.
+pub fn many_files(source: &Memory) -> Vec<FileEntry> {
+    let entry = |number: u32| {
+        let body = format!("    if (probe({number}) < 0)\n        return error_{};\n", number % 7);
+        let text = format!("int device_{number}_probe(void) {{\n{}}}\n", body.repeat(9));
+        file(format!("{number}.c"), source.put(text.as_bytes()))
+    };
+    (0..2_100).map(entry).collect()
+}
+
 /// Options that reveal errors in merging: every two segments are merged.
 pub fn options() -> ShardOptions {
     ShardOptions { threads: 2, merge_factor: 2, nice: 0, ..ShardOptions::default() }

@@ -77,8 +77,7 @@ const GOSSIP_GRACE: Duration = Duration::from_secs(600);
 /// How long adding a repository waits for a shard that is served.
 const FIRST_SHARD_TIMEOUT: Duration = Duration::from_secs(15);
 const FIRST_SHARD_PAUSE: Duration = Duration::from_millis(100);
-/// Maximum number of random ids that are tried for a new repository, in search of an id whose shard
-/// is served.
+/// Maximum number of ids that are tried for a new repository, in search of a shard that is served.
 const ID_TRIES: usize = 64;
 /// If the shard map was not checked for this long, the process was paused or is overloaded.
 const MAX_MAP_CHECK_AGE: Duration = Duration::from_secs(2);
@@ -98,8 +97,8 @@ pub struct Opening {
     pub cold: Arc<ColdStorage>,
 }
 
-/// Returns an id for a new repository whose shard this node serves, or `None` if this node serves
-/// no shard. Without a cluster, any id will do.
+/// Returns a random id for a new repository whose shard this node serves, or `None` if this node
+/// serves no shard. Without a cluster, any id will do.
 pub fn local_repository_id(cluster: Option<&Cluster>) -> Option<RepositoryId> {
     let mut ids = std::iter::repeat_with(|| RepositoryId(Uuid::now_v7())).take(ID_TRIES);
     match cluster {
@@ -376,33 +375,28 @@ impl Cluster {
 
     /// Returns an id for a new repository whose shard is served. A new cluster serves no shard in
     /// its first seconds, so this waits up to [`FIRST_SHARD_TIMEOUT`].
-    pub async fn location_for_new(&self) -> (RepositoryId, Location) {
+    pub async fn location_for_new(&self, tenant: &str, name: &str) -> (RepositoryId, Location) {
         let until = Instant::now() + FIRST_SHARD_TIMEOUT;
         loop {
-            let (id, place, is_served) = self.try_place();
-            if is_served || Instant::now() >= until {
-                return (id, place);
+            if let Some(served) = self.served_location(tenant, name) {
+                return served;
+            }
+            if Instant::now() >= until {
+                let id = self.manager.index().new_id(tenant, name);
+                return (id, self.location_of(id));
             }
             tokio::time::sleep(FIRST_SHARD_PAUSE).await;
         }
     }
 
-    /// Chooses an id without waiting. The flag says whether the id's shard is served.
-    fn try_place(&self) -> (RepositoryId, Location, bool) {
-        let mut tries = ID_TRIES;
-        loop {
-            let id = RepositoryId(Uuid::now_v7());
-            let place = self.location_of(id);
-            let is_served = match &place {
-                Location::Here => true,
-                Location::There { node, shard, .. } => self.gossips_serving(node, shard.shard),
-                Location::Nowhere(_) => false,
-            };
-            tries -= 1;
-            if is_served || tries == 0 {
-                return (id, place, is_served);
-            }
-        }
+    /// Like [`Self::location_for_new`], but returns `None` instead of waiting.
+    pub fn served_location(&self, tenant: &str, name: &str) -> Option<(RepositoryId, Location)> {
+        let ids = self.manager.index().new_ids(tenant, name).take(ID_TRIES);
+        ids.map(|id| (id, self.location_of(id))).find(|(_, location)| match location {
+            Location::Here => true,
+            Location::There { node, shard, .. } => self.gossips_serving(node, shard.shard),
+            Location::Nowhere(_) => false,
+        })
     }
 
     fn gossips_serving(&self, node: &NodeName, shard: u32) -> bool {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aeterna_index::Sharing;
 use aeterna_repo::cold_storage::{ColdLimits, ColdStorage};
 use aeterna_repo::{ClusterShards, DatabaseUrl, IdleDays, ManagerConfig};
 use uuid::Uuid;
@@ -24,6 +25,9 @@ impl Config {
         config.history_commits = self.history_commits;
         config.retry.attempts = narrow(self.attempts);
         config.index.max_file_bytes = self.max_file_bytes;
+        if self.share_private_files || !self.has_access_control() {
+            config.sharing = Sharing::All;
+        }
         if self.indexing_threads > 0 {
             config.index.threads = size(self.indexing_threads);
         }

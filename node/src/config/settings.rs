@@ -374,6 +374,9 @@ settings! {
     workers: u64 = MANAGER.workers as u64, "indexing.workers", "AETERNA_INDEXING_WORKERS", Some((1, 256));
     /// Threads per indexing job; 0 uses one per processor.
     indexing_threads: u64 = 0, "indexing.threads", "AETERNA_INDEXING_THREADS", Some((0, 1024));
+    /// With access control, store the files that private forks have in common once, as for public ones. Someone who
+    /// can push to one fork can then test guesses at whole files of another.
+    share_private_files: bool = false, "indexing.share_private_files", "AETERNA_INDEXING_SHARE_PRIVATE_FILES", None;
     /// Disk usage, in percent, above which fetching and indexing pause until space is freed. Searches and
     /// removals continue.
     disk_critical_percent: u64 = MANAGER.disk_critical_percent, "indexing.disk_critical_percent", "AETERNA_INDEXING_DISK_CRITICAL_PERCENT", Some((1, 100));

@@ -85,7 +85,7 @@ impl Forges {
                 described => Some(described.map(|()| (id, pending.is_own))?),
             },
             (None, true) => {
-                let Some(id) = local_repository_id(self.cluster.as_deref()) else { return Ok(()) };
+                let Some(id) = self.new_id_here(pending) else { return Ok(()) };
                 if !self.manager.catalog().reserve(pending, id).await? {
                     // Another node adds the repository.
                     return Ok(());
@@ -140,6 +140,17 @@ impl Forges {
                 Ok(catalog.set_issues(pending, None).await?)
             }
         }
+    }
+
+    /// Returns the id for a new repository, or `None` if its shard is another node's, which then
+    /// adds it.
+    fn new_id_here(&self, pending: &PendingRepository) -> Option<RepositoryId> {
+        let (tenant, name) = (&pending.tenant, &pending.connected.name);
+        let Some(cluster) = &self.cluster else {
+            return Some(self.manager.index().new_id(tenant, name));
+        };
+        let (id, location) = cluster.served_location(tenant, name)?;
+        matches!(location, Location::Here).then_some(id)
     }
 
     pub(super) fn is_here(&self, id: RepositoryId) -> bool {

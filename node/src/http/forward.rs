@@ -28,6 +28,7 @@ use super::access::Authorized;
 use super::context::REQUEST_ID;
 use super::problem::Problem;
 use crate::api::json;
+use crate::api::repos::AddRequest;
 use crate::cluster::{Cluster, Location, REFRESH_TIMEOUT, map_version_of};
 use crate::gather::WITHOUT_ACCESS;
 use crate::telemetry::request::current;
@@ -72,14 +73,23 @@ pub struct NewId(pub RepositoryId);
 pub async fn add_at_owner(
     State(state): State<Arc<AppState>>,
     by: Authorized,
-    mut request: Request,
+    request: Request,
     next: Next,
 ) -> Response {
     let Some(cluster) = state.cluster.clone() else { return next.run(request).await };
     if request.extensions().get::<Forwarded>().is_some() {
         return next.run(request).await;
     }
-    let (id, place) = cluster.location_for_new().await;
+    let (parts, body) = request.into_parts();
+    let body = match Bytes::from_request(Request::from_parts(parts.clone(), body), &state).await {
+        Ok(body) => body,
+        Err(rejection) => return rejection.into_response(),
+    };
+    // The handler refuses an invalid body, on whichever node.
+    let add = serde_json::from_slice::<AddRequest>(&body).ok();
+    let name = add.map(|add| add.name.unwrap_or(add.url)).unwrap_or_default();
+    let mut request = Request::from_parts(parts, Body::from(body));
+    let (id, place) = cluster.location_for_new(&by.caller.tenant, &name).await;
     if let Location::Here = place {
         request.extensions_mut().insert(NewId(id));
         return next.run(request).await;

@@ -17,7 +17,6 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use utoipa::IntoParams;
-use uuid::Uuid;
 
 use super::AppState;
 use super::access::{Authorized, object_of, resource_of};
@@ -206,7 +205,10 @@ pub async fn add(
     state.metrics.usage(&caller.tenant, "repoAdd");
     let name = request.name.clone();
     let add = NewUrl { url: request.url, name: request.name, branches: request.branches };
-    let id = new.map_or_else(|| RepositoryId(Uuid::now_v7()), |Extension(NewId(id))| id);
+    let id = match new {
+        Some(Extension(NewId(id))) => id,
+        None => state.manager.index().new_id(&caller.tenant, name.as_ref().unwrap_or(&add.url)),
+    };
     let repositories = state.manager.for_caller(&caller);
     let added = repositories.add_among(id, add, may_find(&state, &caller)).await?;
     if !added.created && name.is_some_and(|name| name != added.repository.name) {

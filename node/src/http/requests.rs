@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use aeterna_access::policy::{RequestAttributes, Resource, host_of};
 use aeterna_access::{Action, Caller};
-use aeterna_index::RepositoryId;
 use aeterna_repo::catalog::{
     CatalogError, Decision, NewRequest, RepositoryRequest as Stored, RequestFilter, RequestState,
 };
@@ -283,10 +282,11 @@ pub async fn approve(
 ) -> Result<Response, Problem> {
     let mut request = decide(&state, &by, &id, Decision::Approve, body).await?;
     if request.repository.is_none() {
+        let (tenant, name) = (&request.tenant, request.name.as_ref().unwrap_or(&request.url));
         let (id, place) = match (new, &state.cluster) {
             (Some(Extension(NewId(id))), _) => (id, Location::Here),
-            (None, Some(cluster)) => cluster.location_for_new().await,
-            (None, None) => (RepositoryId(Uuid::now_v7()), Location::Here),
+            (None, Some(cluster)) => cluster.location_for_new(tenant, name).await,
+            (None, None) => (state.manager.index().new_id(tenant, name), Location::Here),
         };
         if let Location::Here = place {
             state.metrics.usage(&by.caller.tenant, "repoAdd");

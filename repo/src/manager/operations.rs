@@ -68,7 +68,8 @@ impl<'a> Operations<'a> {
     /// # Errors
     /// Fails if the URL, the name or a glob is invalid, or if another URL has the name.
     pub async fn add(&self, add: NewUrl) -> Result<Added, ManagerError> {
-        self.add_as(RepositoryId(Uuid::now_v7()), add).await
+        let id = self.manager.index().new_id(self.tenant, add.name.as_ref().unwrap_or(&add.url));
+        self.add_as(id, add).await
     }
 
     /// Like [`Self::add`], with the id for a new repository. In a cluster the id determines

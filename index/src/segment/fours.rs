@@ -1,0 +1,81 @@
+//! Drops the repeated groups of four bytes from the text of a unit.
+//!
+//! Source code repeats most of them within a unit. Looking one up in a small table is cheaper than setting its bits in
+//! the trigram set and the sieve again.
+
+const SLOT_BITS: u32 = 13;
+const SLOTS: usize = 1 << SLOT_BITS;
+
+pub(super) struct NewFours {
+    /// The latest four bytes with each hash. After a collision, the earlier ones count as new again, which is harmless.
+    latest: Box<[u32; SLOTS]>,
+    new: Vec<[u8; 4]>,
+}
+
+impl NewFours {
+    pub(super) fn new() -> Self {
+        let mut fours = Self { latest: Box::new([0; SLOTS]), new: Vec::new() };
+        fours.end_unit();
+        fours
+    }
+
+    /// Returns every four adjacent bytes of a text, without most of those that the unit has already.
+    pub(super) fn of(&mut self, text: &[u8]) -> &[[u8; 4]] {
+        if self.new.len() < text.len() {
+            self.new.resize(text.len(), [0; 4]);
+        }
+        let (latest, new) = (&mut *self.latest, self.new.as_mut_slice());
+        let mut count = 0;
+        // The loop has no branch on the text, since the processor could not predict one.
+        for four in text.array_windows() {
+            let number = u32::from_le_bytes(*four);
+            let before = std::mem::replace(&mut latest[slot(number)], number);
+            new[count] = *four;
+            count += usize::from(before != number);
+        }
+        &new[..count]
+    }
+
+    pub(super) fn end_unit(&mut self) {
+        // An empty slot holds a number that belongs into another slot.
+        self.latest.fill(0);
+        self.latest[slot(0)] = 1;
+    }
+}
+
+/// Fibonacci hashing.
+fn slot(number: u32) -> usize {
+    (number.wrapping_mul(0x9e37_79b1) >> (u32::BITS - SLOT_BITS)) as usize
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn each_unit_gets_all_of_its_fours(
+            units in prop::collection::vec(prop::collection::vec(prop::collection::vec(0u8..3, 0..60), 1..4), 1..4)
+        ) {
+            let mut fours = NewFours::new();
+            for texts in units {
+                let mut found = BTreeSet::new();
+                texts.iter().for_each(|text| found.extend(fours.of(text).iter().copied()));
+                let wanted = texts.iter().flat_map(|text| text.array_windows().copied());
+                prop_assert_eq!(found, wanted.collect::<BTreeSet<[u8; 4]>>());
+                fours.end_unit();
+            }
+        }
+    }
+
+    #[test]
+    fn repetitions_are_dropped() {
+        let mut fours = NewFours::new();
+        assert_eq!(fours.of(&b"ab".repeat(50)), [*b"abab", *b"baba"]);
+        assert_eq!(fours.of(b"babac"), [*b"abac"]);
+    }
+}

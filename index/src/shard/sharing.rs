@@ -1,0 +1,88 @@
+//! Stores the contents that forks and copies have in common once, by merging their segments.
+//!
+//! Small contents share a unit only if the same repositories have them. So the candidates of a search in one repository
+//! depend on which of its files another has too, and someone who can push to the first can test guesses at the files
+//! of the second. [`Sharing`] limits this to repositories for which that does no harm.
+
+use std::collections::HashMap;
+
+use super::snapshot::{Loaded, Snapshot};
+use crate::IndexError;
+use crate::document::RepositoryId;
+use crate::segment::View;
+use crate::segment::source::Groups;
+
+/// A merge must save at least this many bytes of content, and this part of the larger segment, which it rewrites.
+const SMALLEST_SAVING: u64 = 256 << 10;
+const SMALLEST_PART: u64 = 4;
+/// Limit on the documents of such a merge, which it holds in memory. Further forks start another segment.
+const MAX_DOCUMENTS: u64 = 1 << 20;
+
+/// Which repositories of a tenant may store a content together. Repositories of different tenants never do.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Sharing {
+    /// Only public ones, so that the work of a search never depends on the files of a private repository.
+    #[default]
+    Public,
+    /// All of them.
+    All,
+}
+
+impl Sharing {
+    pub(super) fn groups(self, snapshot: &Snapshot) -> Groups {
+        let mut first_of_tenant = HashMap::new();
+        let sharing = snapshot.repositories().filter(|info| self == Self::All || info.public);
+        sharing
+            .map(|info| (info.id, *first_of_tenant.entry(&info.tenant).or_insert(info.id)))
+            .collect()
+    }
+}
+
+/// Returns a segment and the smaller ones that have much in common with it. Their distinct contents are estimated to
+/// be less than `limit` bytes.
+pub(super) fn overlapping(
+    snapshot: &Snapshot,
+    groups: &Groups,
+    limit: u64,
+) -> Result<Option<Vec<Loaded>>, IndexError> {
+    let sizes = SMALLEST_SAVING..limit;
+    let mut segments: Vec<&Loaded> =
+        snapshot.segments.iter().filter(|one| sizes.contains(&one.entry.content_bytes)).collect();
+    segments.sort_by_key(|loaded| std::cmp::Reverse(loaded.entry.content_bytes));
+    for (place, largest) in segments.iter().enumerate() {
+        let mut inputs = vec![(*largest).clone()];
+        let mut bytes = largest.entry.content_bytes;
+        let mut documents = u64::from(largest.alive.count());
+        let needed = SMALLEST_SAVING.max(bytes / SMALLEST_PART);
+        for other in segments[place + 1..].iter().filter(|one| one.entry.content_bytes >= needed) {
+            let saved = overlap(groups, largest, other)?;
+            let more_bytes = bytes + other.entry.content_bytes.saturating_sub(saved);
+            let more_documents = documents + u64::from(other.alive.count());
+            if saved >= needed && more_bytes < limit && more_documents <= MAX_DOCUMENTS {
+                inputs.push((*other).clone());
+                (bytes, documents) = (more_bytes, more_documents);
+            }
+        }
+        if inputs.len() > 1 {
+            return Ok(Some(inputs));
+        }
+    }
+    Ok(None)
+}
+
+/// Estimates the bytes of content that a merge of two segments saves.
+fn overlap(groups: &Groups, a: &Loaded, b: &Loaded) -> Result<u64, IndexError> {
+    let groups_of = |loaded: &Loaded, view: &View, blob: u32| -> Vec<RepositoryId> {
+        let live = view.documents_of(blob).filter(|document| loaded.alive.contains(*document));
+        let group = |document: u32| {
+            let place = view.documents.get(document).repository as usize;
+            groups.get(&loaded.segment.meta.repositories[place]).copied()
+        };
+        live.filter_map(group).collect()
+    };
+    let (view_a, view_b) = (a.segment.view()?, b.segment.view()?);
+    Ok(a.segment.sketch(&view_a).overlap(b.segment.sketch(&view_b), |blob_a, blob_b| {
+        let others = groups_of(b, &view_b, blob_b);
+        groups_of(a, &view_a, blob_a).iter().any(|group| others.contains(group))
+    }))
+}
