@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use aeterna_index::{Maintenance, NoProgress};
+use aeterna_index::{Maintenance, NoProgress, ShardSet};
 use fail::FailScenario;
 
 use crate::script::{OPERATIONS, State, check_files, finish, open, operation, state, states};
@@ -130,7 +130,8 @@ fn a_crash_while_recompressing_loses_nothing() {
     let update = replace(&info(1, "a/b"), "1", many_files(&source));
     set.shards()[0].apply(&update, &source, &NoProgress).unwrap();
     assert_eq!(set.shards()[0].maintain(&|| false).unwrap(), Maintenance::Symbols);
-    let (quick, results) = (set.shards()[0].bytes(), all(&set, "sym:device_7").results);
+    let results = |set: &ShardSet| format!("{:?}", all(set, "sym:device_7").results);
+    let (quick, before) = (set.shards()[0].bytes(), results(&set));
     drop(set);
     for (point, pass, is_committed) in [
         ("segment-write", 2, false),
@@ -141,7 +142,7 @@ fn a_crash_while_recompressing_loses_nothing() {
         assert!(dies("crash::maintaining_child", folder.path(), point, pass), "{point}");
         let set = open(folder.path()).unwrap();
         assert_eq!(set.shards()[0].bytes() < quick, is_committed, "{point}");
-        assert_eq!(all(&set, "sym:device_7").results, results, "{point}");
+        assert_eq!(results(&set), before, "{point}");
         // The manifest, the segment, its live set and its symbols.
         assert_eq!(files_of(&folder.path().join("0000")).len(), 4, "{point}");
     }
