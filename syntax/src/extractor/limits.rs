@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-/// Time limit that corresponds to the numbers of steps in `budget.rs`.
+/// The step counts in `budget.rs` apply at this time limit, and scale in proportion to it.
 pub(super) const DEFAULT_TIME: Duration = Duration::from_millis(500);
-/// Size limit for parsing a file, which is larger than generated source files. The limit on work bounds the syntax
-/// trees of the largest ones.
+/// Large enough for generated source files. The step budget bounds the memory of their syntax trees.
 const MAX_PARSED_BYTES: usize = 32 << 20;
-/// Limit on the definitions of one file. A generated header of registers has about 200,000.
+/// A generated C header of hardware registers has about 200,000 definitions.
 const MAX_SYMBOLS: usize = 500_000;
 
 #[derive(Clone, Debug)]
@@ -19,7 +18,7 @@ pub struct Limits {
     /// Largest content in bytes; never more than 4 GiB. C files may be sixteen times as large, since most of their text
     /// is not parsed.
     pub size: usize,
-    /// Further symbols are omitted, which [`Extractor::was_cut`](super::Extractor::was_cut) reports.
+    /// Maximum number of symbols per file. [`Extractor::was_cut`](super::Extractor::was_cut) reports omitted symbols.
     pub symbols: usize,
 }
 
@@ -34,11 +33,11 @@ impl Default for Limits {
 pub enum SymbolError {
     /// The file takes more work than [`Limits::time`] allows for its size.
     #[error(
-        "finding symbols takes more work than a time limit of {limit:?} allows: raise the limit to have them"
+        "symbol extraction needs more work than the time limit of {limit:?} allows; raise the limit"
     )]
     TimedOut { limit: Duration },
     #[error(
-        "{size} bytes are more than the {limit} that are parsed for symbols: raise the size limit to have them"
+        "the file has {size} bytes, but symbol extraction is limited to {limit}; raise the size limit"
     )]
     TooLarge { size: usize, limit: usize },
     #[error("the grammar for {language} cannot be used with this tree-sitter")]
