@@ -11,9 +11,9 @@ use crate::patterns::{Patterns, Syntax};
 use crate::symbols::rules::{Rule, Table};
 
 pub(crate) struct Grammar {
-    /// Linguist's names of the languages that the grammar parses, the main one first.
+    /// The parsed languages, by their names in GitHub Linguist. The main language comes first.
     pub(crate) languages: &'static [&'static str],
-    /// Further languages whose definitions this grammar finds. The lexer highlights them.
+    /// Related languages for which this grammar finds definitions, but does not highlight.
     pub(crate) dialects: &'static [&'static str],
     pub(crate) parser: LanguageFn,
     pub(crate) strategy: Strategy,

@@ -1,9 +1,9 @@
-//! The packages, namespaces and modules of a file's definitions, where these are not definitions themselves. They are
-//! named by a clause such as `package a.b;`, or by the file's path.
+//! Determines the package, namespace or module of a file, for languages that name it in a clause such as `package a.b;`
+//! or derive it from the file's path.
 
 use crate::languages::Language;
 
-/// Bytes at the start of a file in which clauses are searched.
+/// Package clauses are recognized only within this many bytes from the start of a file.
 pub const CLAUSE_BYTES: u32 = 1 << 20;
 
 /// Where a language names the package of a file.
@@ -13,7 +13,7 @@ enum Origin {
     Clause(&'static str),
     /// A clause with this keyword. Each clause nests inside the previous one.
     Nested(&'static str),
-    /// The path without its extension. A file with one of these names stands for its folder.
+    /// The path without its extension. The listed file stems, such as `__init__`, take the name of their folder.
     Path(&'static [&'static str]),
 }
 
@@ -39,11 +39,10 @@ const ORIGINS: [(&str, Origin); 17] = [
     ("Zig", Origin::Path(&["root"])),
 ];
 
-/// The packages of a file's definitions.
 pub struct Packages {
     /// Start of each package, with its names, outermost first.
     clauses: Vec<(u32, Vec<String>)>,
-    /// Names that the path gives to the whole file.
+    /// The module paths derived from the file's path. Each applies to the whole file.
     by_path: Vec<Vec<String>>,
 }
 
@@ -76,8 +75,8 @@ impl Packages {
         packages
     }
 
-    /// Whether a definition at `offset`, inside definitions called `containers`, belongs to the scope `wanted`. Names
-    /// are outermost first, and `wanted` may omit the first ones.
+    /// Whether the full scope of the definition at `offset` ends with `wanted`. The full scope is its package followed
+    /// by `containers`, the names of the enclosing definitions. Both lists are outermost first.
     pub fn hold(&self, offset: u32, containers: &[String], wanted: &[String]) -> bool {
         let Some(left) = wanted.len().checked_sub(containers.len()).filter(|left| *left > 0) else {
             return containers.ends_with(wanted);
@@ -99,7 +98,7 @@ impl Packages {
         self
     }
 
-    /// Adds the import path of a Go package, which has the folders from the repository on: `acme/tools/httpx.Fetch`.
+    /// Adds a Go package's import path: the repository's name followed by the folder, as in `acme/tools/httpx`.
     fn add_import_path(&mut self, path: &str, repository: &str) {
         let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
         let names = components(&format!("{repository}/{folder}"));

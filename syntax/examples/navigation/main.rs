@@ -105,7 +105,7 @@ fn read_folder(folder: &Path, prefix: &str, memory: &mut Memory) -> Result<(), B
 }
 
 impl Bench {
-    /// Returns the number of uses, and the figures of a sample of them.
+    /// Resolves a random sample of `clicks` uses. Returns the total number of uses, and the sample's scores.
     fn measure(&self, are_local: bool, clicks: usize) -> (usize, Figures) {
         let mut uses = self.oracle.uses(are_local);
         Random::new(SEED).shuffle(&mut uses);

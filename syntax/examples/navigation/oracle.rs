@@ -51,12 +51,12 @@ impl Oracle {
             for occurrence in document.occurrences {
                 let [line, start, end] = occurrence.range[..] else { continue };
                 let Some(&line) = lines.get(line as usize) else { continue };
-                // Indexers count columns in different units, which agree on ASCII.
+                // Indexers count columns in different units, which agree only for ASCII text.
                 if !file.text.get(line..line + end as usize).is_some_and(str::is_ascii) {
                     continue;
                 }
                 let mut symbol = occurrence.symbol;
-                // Parameters and type parameters have global symbols.
+                // Local symbols are unique only per file. SCIP gives (type) parameters global symbols; they count as local.
                 if symbol.starts_with("local ") {
                     symbol = format!("{symbol} {path}");
                 } else if symbol.ends_with([')', ']']) {

@@ -8,8 +8,7 @@ use super::limits::{DEFAULT_TIME, Limits, SymbolError};
 
 /// Steps for each byte. Source code takes about one, and tables of short numbers up to four.
 const STEPS_PER_BYTE: u128 = 16;
-/// Steps for the largest file. They also limit its syntax tree, which has about 30 bytes for each step: half a GiB at
-/// most.
+/// Maximum steps for a file of any size. A syntax tree takes about 30 bytes per step, so this also caps it at 512 MiB.
 const MAX_STEPS: u128 = 1 << 24;
 /// Smaller files get the budget of this size, since a small file can be complicated throughout.
 const MIN_BYTES: u128 = 32 << 10;

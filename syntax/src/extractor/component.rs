@@ -1,4 +1,4 @@
-//! Components of web frameworks. Their scripts are JavaScript or TypeScript, the rest is markup.
+//! Extracts the JavaScript or TypeScript from single-file components, such as those of Vue, Svelte and Astro.
 
 use std::sync::LazyLock;
 
@@ -52,7 +52,7 @@ impl Scripts {
         scripts
     }
 
-    /// Copies Astro's script between two lines of dashes, and returns the start of the markup.
+    /// Copies Astro's front matter, the script between two `---` lines. Returns the offset at which the markup starts.
     fn front_matter(&mut self, content: &[u8]) -> usize {
         const FENCE: &[u8] = b"---\n";
         if !content.starts_with(FENCE) {

@@ -112,7 +112,7 @@ impl Extractor {
                 (scripts.grammar, &*scripts.text)
             }
             Some(Backend::Patterns) => {
-                // As with C, most of the text is skipped.
+                // Patterns skip most of the text, so they get the same larger size limit as C.
                 check_size(content, limits.size.saturating_mul(OUTLINE_FACTOR))?;
                 let found = Patterns::of(language).map(|it| it.find(content, limits.symbols));
                 return Ok(found.map_or_else(Vec::new, |found| self.finish(found, limits)));
@@ -196,7 +196,7 @@ impl Extractor {
         }
     }
 
-    /// Only parses the declarations. Macros are found without the grammar.
+    /// Finds the symbols of a C file by parsing only its outline. Macros are collected while the outline is built.
     fn find_by_outline(
         &mut self,
         grammar: &'static Grammar,
@@ -217,7 +217,7 @@ impl Extractor {
         Ok(parsed)
     }
 
-    /// Parses the text without bodies and some macros.
+    /// Finds the symbols of a C++ file after blanking its function bodies and the macros that the grammar cannot parse.
     fn find_in_cpp(
         &mut self,
         grammar: &'static Grammar,

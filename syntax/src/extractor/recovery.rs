@@ -62,8 +62,8 @@ impl ParseErrors {
     }
 }
 
-/// Adds the `declared` symbols that lie in ranges with errors. Symbols that the grammar found inside them
-/// become their members.
+/// Adds to `found`, the grammar's symbols, those of `declared`, the patterns' symbols, that lie in ranges with errors.
+/// A grammar's symbol inside an added symbol becomes its member.
 pub(super) fn add_missed(
     found: &mut SymbolList,
     errors: &ParseErrors,
@@ -75,7 +75,7 @@ pub(super) fn add_missed(
     let known: HashMap<u32, u32> =
         symbols.iter().zip(0..).map(|(symbol, index)| (symbol.name.start, index)).collect();
     let first_added = symbols.len();
-    // For each declared symbol, its index in `symbols`, or else that of its container.
+    // Maps each symbol of `declared` to its index in `symbols`, or to its container's index if it was not added.
     let mut indexes: Vec<Option<u32>> = Vec::with_capacity(declared.symbols.len());
     for mut symbol in declared.symbols {
         let container = symbol.container.and_then(|index| indexes.get(index as usize).copied()?);

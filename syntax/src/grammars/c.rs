@@ -178,7 +178,7 @@ fn named_by_macro<'t>(
     }
     let call = declarator.child_by_field_name("declarator")?;
     let text = visitor.text(declared);
-    // No function has two lists of parameters, and only a constructor has no type.
+    // Two parameter lists, or a missing return type outside of a constructor, indicate a macro.
     let call = if call.kind() == "function_declarator" {
         call
     } else {

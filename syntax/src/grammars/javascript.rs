@@ -70,7 +70,7 @@ pub(super) const FALLBACK: Syntax = Syntax {
     ..PLAIN
 };
 
-/// Flow's types are written almost like those of TypeScript.
+/// Retries with the TSX grammar, which parses most of Flow's type annotations.
 fn retry_as_tsx(content: &[u8]) -> Option<(&'static Grammar, Cow<'_, [u8]>)> {
     Some((&typescript::TSX, Cow::Borrowed(content)))
 }
@@ -86,7 +86,8 @@ fn method(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     }
 }
 
-/// Handles `use(function handle() { … })`. A function that is a value is found by the name that it is assigned to.
+/// Handles a named function passed as an argument: `use(function handle() { … })`. Other function expressions are named
+/// after the variable or property that they are assigned to.
 fn function_expression(visitor: &mut Visitor<'_>, node: Node<'_>) -> Children {
     let is_argument = node.parent().is_some_and(|parent| parent.kind() == "arguments");
     match node.child_by_field_name(NAME).filter(|_| is_argument) {

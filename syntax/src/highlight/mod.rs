@@ -1,8 +1,8 @@
-//! Syntax highlighting: by a grammar where there is one, and otherwise by lexical rules.
+//! Syntax highlighting: by a tree-sitter grammar where there is one, and otherwise by a rule-based lexer.
 //!
-//! The rules are our own. A grammar for each format would be more C code for every first build, and the TextMate
-//! grammars of `syntect` need a backtracking regular expression engine, whose time has no bound. Both also need a file
-//! from its beginning, which a search result does not have.
+//! The lexer exists because a grammar for each format would add C code to every clean build, and the TextMate grammars
+//! of `syntect` need a backtracking regular expression engine, whose running time has no bound. Both alternatives also
+//! need a file from its beginning, which a search result does not have.
 
 mod lexer;
 mod style;

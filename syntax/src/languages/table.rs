@@ -75,7 +75,7 @@ impl Table {
         }
     }
 
-    /// Returns whether `extension` is linguist's first one for `language`.
+    /// Returns whether `extension` is the first that linguist lists for `language`.
     pub(super) fn is_primary(&self, language: Language, extension: &[u8]) -> bool {
         self.entries
             .get(usize::from(language.0))

@@ -12,7 +12,7 @@ pub struct FileId {
     pub path: Arc<str>,
 }
 
-/// The files that a user may see. An implementation that can fail keeps its errors and reports them itself.
+/// The files that a user may see. The methods return no errors, so an implementation must record and report its own.
 pub trait Files {
     /// Returns at most `search.limit` files, those nearest to `search.near` first.
     fn find(&self, search: &Search<'_>) -> Vec<FileId>;
@@ -131,10 +131,10 @@ impl Search<'_> {
     }
 }
 
-/// Orders files by the steps up and down from one file's folder to theirs.
+/// Returns a sort key for `to`: the number of folder steps, up and down, from the file `from`.
 ///
-/// Headers below a folder `include` serve all code beside that folder, so they come before any other file that is two
-/// steps away, and the innermost such folder is first.
+/// A header below an `include` folder serves all code beside that folder, so it counts as at most one step away. Among
+/// such headers, the innermost `include` folder comes first.
 #[must_use]
 pub fn distance(from: &str, to: &str) -> impl Ord + use<> {
     let components = |path| folder(path).split('/').filter(|part| !part.is_empty());
@@ -167,7 +167,7 @@ pub(super) fn before<'a>(path: &'a str, end: &str) -> Option<&'a str> {
     if start.is_empty() { Some(start) } else { start.strip_suffix('/') }
 }
 
-/// Returns the folders around a file, the innermost first.
+/// Returns the folders that contain a path, the innermost first.
 pub(super) fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(folder(path)), |inner| (!inner.is_empty()).then(|| folder(inner)))
 }

@@ -18,8 +18,8 @@ pub(crate) const ROOT: ScopeId = 0;
 pub(crate) const UNKNOWN: ExprId = 0;
 pub(crate) const EXTERNAL: ExprId = 1;
 
-/// Names of the pseudo-members by which preludes describe operators: the element in a loop, the result of a subscript,
-/// the key of a map, and the value inside a promise or result.
+/// A prelude (the built-in signatures of a standard library) describes operators with these pseudo-members: the element
+/// in a loop, the result of a subscript, the key of a map, and the value inside a promise or result.
 pub(crate) const ITEM: &str = "__item";
 pub(crate) const INDEX: &str = "__index";
 pub(crate) const KEY: &str = "__key";
@@ -41,7 +41,7 @@ impl Space {
     pub(crate) const MACRO: Self = Self(16);
     /// Names after `struct` in C.
     pub(crate) const TAG: Self = Self(32);
-    /// Parameters that a call can name.
+    /// Parameters that can be passed as named arguments.
     pub(crate) const KEYWORD: Self = Self(64);
     pub(crate) const ANY: Self = Self(63);
 
@@ -83,7 +83,7 @@ pub(crate) enum Expr {
     },
     /// The name in a definition.
     Defined(BindingId),
-    /// A word whose syntax is not known.
+    /// A word outside of any recognized syntax. It is matched by name only.
     Guess(ExprId),
     /// The first expression if it resolves, and otherwise the second.
     Or(ExprId, ExprId),
@@ -96,7 +96,7 @@ pub(crate) enum Expr {
     },
     /// The type or module with the members of a scope.
     Object(ScopeId),
-    /// A module, as an import writes it.
+    /// An imported module, by the path written in the import.
     Import(NameId),
     /// A package or namespace, whose members are in many files.
     Package(NameId),

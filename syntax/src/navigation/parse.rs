@@ -1,4 +1,5 @@
-//! Builds the model of a file with its language's reader. Symbols and plain words fill in the names that it misses.
+//! Builds the model of a file with its language's reader. Names that the reader misses are added from the file's
+//! symbols and from a scan for words.
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
@@ -52,7 +53,7 @@ impl ParsedFile {
 
 type Source<'a> = (&'static Rules, &'static Grammar, Cow<'a, [u8]>);
 
-/// Returns the text for a language's reader, in which every byte keeps its position.
+/// Returns a language's rules and grammar, and the text to parse. The text keeps the byte offsets of `content`.
 fn source(language: Language, content: &[u8]) -> Option<Source<'_>> {
     if component::is_component(language) {
         let component::Scripts { grammar, text } = component::Scripts::of(content);

@@ -60,7 +60,7 @@ enum Scope {
     Other,
 }
 
-/// Converts a position in a content, which has at most 4 GiB.
+/// Converts an offset to `u32`. Contents have at most 4 GiB.
 fn position(at: usize) -> u32 {
     u32::try_from(at).unwrap_or(u32::MAX)
 }
@@ -118,7 +118,7 @@ impl Pass<'_> {
         }
     }
 
-    /// Returns the state to record at an `#if`. A macro alone may be a complete statement.
+    /// Returns the state to record at an `#if`. A lone macro counts as no tokens, since it may be a complete statement.
     fn saved(&self) -> SavedState {
         let is_macro = matches!(self.statement.back(0), Some(Token::Macro(_)));
         let count = self.statement.count;
@@ -388,8 +388,8 @@ impl Pass<'_> {
         self.blank_after_declarator();
     }
 
-    /// Blanks all arguments but the name in `TEST_CASE(name, "text") {`, as the grammar accepts no others. A macro
-    /// without a name is blanked, too, since it is not a function.
+    /// Blanks the arguments after the name in `TEST_CASE(name, "text") {`, because the grammar rejects values there. If
+    /// the first argument is a value, blanks the whole macro call.
     fn blank_arguments(&mut self, name: Span, parens: Span) {
         let content = self.lexer.content();
         let mut last = None;
@@ -398,7 +398,8 @@ impl Pass<'_> {
                 last = Some(argument.end);
                 continue;
             }
-            // No parameter starts with one of these characters, and none is a call.
+            // A parameter never starts with one of these characters and is never a call, so such an argument is a
+            // value.
             let text = content.get(argument.start as usize..).unwrap_or_default();
             let length = text.iter().take_while(|&&byte| is_word(byte)).count();
             let is_value = match text.first() {

@@ -34,7 +34,7 @@ pub(super) struct Context<'a> {
     pub(super) is_typedef: bool,
 }
 
-/// `struct tag` before a brace.
+/// The `struct tag` before an opening brace, or the same for a union or enum.
 pub(super) struct Head {
     pub(super) start: u32,
     pub(super) keyword: Span,
@@ -64,12 +64,12 @@ pub(super) fn is_typedef(content: &[u8], tokens: &[Token]) -> bool {
     words.any(|word| word == b"typedef")
 }
 
-/// `extern "C" {`
+/// Whether the tokens are the `extern "C"` before an opening brace.
 pub(super) fn is_linkage(tokens: &[Token]) -> bool {
     matches!(tokens, [Token::Word(_), Token::Text(_)])
 }
 
-/// `enum name` before the colon of its type.
+/// Whether the tokens end with `enum` or `enum name`, so that a colon would introduce the underlying type.
 pub(super) fn is_enum_head(content: &[u8], tokens: &[Token]) -> bool {
     let mut last = tokens.iter().rev().take(2).filter_map(|token| token.word(content));
     last.any(|word| word == b"enum")
@@ -143,7 +143,7 @@ fn call(content: &[u8], tokens: &[Token]) -> Option<(Span, Span)> {
     }
 }
 
-/// Removes the declaration of a parameter in `f(a) int a; {`. Returns whether it was one.
+/// Removes a K&R-style parameter declaration, the `int a` in `f(a) int a; {`. Returns whether there was one.
 pub(super) fn drop_old_style_parameter(content: &[u8], tokens: &mut Vec<Token>) -> bool {
     let Some(at) = tokens.iter().position(|token| matches!(token, Token::Parens(_))) else {
         return false;
@@ -414,13 +414,13 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Drops the earlier words, which were attributes.
+    /// Records a type name. Drops the earlier words, which were attributes.
     fn found_type(&mut self) {
         self.has_type = true;
         self.words.clear();
     }
 
-    /// Drops the earlier words, which were a type.
+    /// Handles `*`. Drops the earlier words, which were a type.
     fn star(&mut self) {
         self.found_type();
     }

@@ -33,7 +33,8 @@ pub(super) struct SavedState {
 enum Conditional {
     /// Between declarations.
     Outside(SavedState),
-    /// In a group of braces or parentheses: its depth at the `#if`, and at the end of the first branch, which decides.
+    /// Inside braces or parentheses. `depth` is the nesting at the `#if`. `first` is the nesting at the end of the
+    /// first branch, which is restored at the `#endif`.
     Inside { depth: u32, first: Option<u32> },
 }
 
@@ -86,7 +87,7 @@ pub(super) fn is_word(byte: u8) -> bool {
     WORD[usize::from(byte)]
 }
 
-/// Converts a position in a content, which has at most 4 GiB.
+/// Converts an offset to `u32`. Contents have at most 4 GiB.
 fn position(at: usize) -> u32 {
     u32::try_from(at).unwrap_or(u32::MAX)
 }
@@ -146,7 +147,7 @@ impl<'a> Lexer<'a> {
         self.content.get(self.at + ahead).copied().unwrap_or(0)
     }
 
-    /// Returns the next token. `saved` is recorded for an `#if` on the way.
+    /// Returns the next token. `saved` is recorded for each `#if` before the token.
     pub(super) fn next(&mut self, saved: SavedState) -> Option<Lexed> {
         while let Some(&byte) = self.content.get(self.at) {
             let start = self.at;
@@ -291,8 +292,8 @@ impl<'a> Lexer<'a> {
         None
     }
 
-    /// Skips a function's body. Braces cannot be counted if macros hide some. The body then ends with the first closing
-    /// brace at the start of a line.
+    /// Skips a function's body. If its braces are unbalanced, as when macros hide some, the body ends with the first
+    /// closing brace at the start of a line.
     pub(super) fn skip_body(&mut self, at: u32) -> u32 {
         if !self.by_column {
             if let Some(end) = self.skip_group(at, b'{', b'}') {
@@ -364,7 +365,7 @@ impl<'a> Lexer<'a> {
                 self.conditionals.push(Conditional::Outside(saved));
                 self.skip_branch(false);
             }
-            // If a branch ends in the middle of a statement, only that branch counts.
+            // If the previous branch ended within a statement or changed the nesting, skip the remaining branches.
             Directive::Else => match self.conditionals.last() {
                 Some(Conditional::Outside(at_if)) if *at_if == saved => {}
                 None => {}
@@ -406,8 +407,8 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    /// Skips to the `#endif` of the current `#if`, or without `all` to its next branch. Macros in between are still
-    /// found.
+    /// Skips to the `#endif` of the current `#if`, or to its next branch if `all` is false. Macro definitions in the
+    /// skipped lines are still recorded.
     fn skip_branch(&mut self, all: bool) {
         let mut nested = 0u32;
         while let Some(line_end) = self.next_line() {

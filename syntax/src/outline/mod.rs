@@ -66,9 +66,9 @@ impl Outline {
 enum Scope {
     /// `extern "C" {`, which the outline omits.
     Linkage,
-    /// A struct or union.
+    /// The body of a struct or union.
     Members { is_typedef: bool },
-    /// An enumeration.
+    /// The body of an enum.
     Enumerators { is_typedef: bool },
 }
 
@@ -79,7 +79,7 @@ struct StatementState {
     is_typedef: bool,
     /// After `=`, or after a bit field's `:`. Tokens up to the next comma are ignored.
     in_value: bool,
-    /// Number of parameter declarations between a function's head and its body, as in old C.
+    /// Number of K&R-style parameter declarations between a function's head and its body.
     parameters: usize,
 }
 
@@ -95,7 +95,7 @@ struct Builder<'a> {
 const MAX_SCOPES: usize = 256;
 /// Limit on the tokens of a statement. Real C code stays below it.
 const MAX_TOKENS: usize = 4096;
-/// A function with more parameters is not declared in the old style.
+/// Maximum number of K&R-style parameter declarations of one function.
 const MAX_PARAMETERS: usize = 32;
 
 impl Builder<'_> {

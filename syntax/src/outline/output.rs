@@ -49,7 +49,7 @@ impl Output {
         self.pieces.push(Piece { at, source, verbatim });
     }
 
-    /// Appends text that stands for the byte at `source`.
+    /// Appends text that is not in the content. All its bytes map to the content offset `source`.
     pub(super) fn literal(&mut self, text: &[u8], source: u32) {
         self.piece(source, false);
         self.text.extend_from_slice(text);

@@ -225,7 +225,7 @@ pub(super) fn starts_declaration(word: &[u8]) -> bool {
     DECLARATION_STARTS.contains(&word) || is_type(word)
 }
 
-/// Whether a macro between `word` and a name is an attribute.
+/// Whether `word` is `class`, `struct`, `union` or `enum`.
 pub(super) fn is_cpp_aggregate(word: &[u8]) -> bool {
     word == b"class" || is_aggregate(word)
 }

@@ -1,4 +1,4 @@
-//! Compiled languages, hardware and shaders.
+//! Patterns for compiled, hardware description and shader languages.
 
 use super::comments::C_WITH_TRIPLE_QUOTES;
 use super::{Comments, PLAIN, Syntax, end, item, line, list, margin, member, section, typed};
@@ -344,7 +344,7 @@ pub(super) const SYNTAXES: &[Syntax] = &[
             list(r"(?:typedef\s+)?enum\b[^;{]*(?:\{[^}]*)?$"),
             item(EnumMember, r",?\s*([A-Za-z_]\w*)\s*(?:=[^;]*|,.*)?$")
                 .and(&[(EnumMember, r"[^,;]*,\s*(\w+)")]),
-            // One of several parameters.
+            // A line in a list of parameters: `WIDTH = 8,`.
             line(Constant, r"([A-Z]\w*)\s*=\s*(?:\d*'s?[bodhBODH])?\w+\s*,$"),
             line(Macro, r"`define\s+NAME"),
         ],

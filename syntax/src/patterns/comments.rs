@@ -39,7 +39,7 @@ pub(super) struct Lines<'a> {
     /// Bytes with which a comment or string can start.
     special: [bool; 256],
     line: Vec<u8>,
-    /// Quotes that the line does not close, such as apostrophes.
+    /// Quote characters that are known to be unterminated in the current line, such as an apostrophe.
     open: Vec<u8>,
 }
 
@@ -124,8 +124,8 @@ impl<'a> Lines<'a> {
             let inside = at + start.len();
             match memmem::find(&self.content[inside..], end.as_bytes()) {
                 Some(found) => return Some(inside + found + end.len()),
-                // An unterminated comment is ordinary text. Later ones are unterminated too, which saves their
-                // searches.
+                // An unterminated comment is ordinary text. Later comments of this kind cannot end either, so their
+                // ends are not searched for.
                 None => self.unterminated[number] = true,
             }
         }

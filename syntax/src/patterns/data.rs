@@ -1,4 +1,4 @@
-//! Databases, interfaces, builds and configuration.
+//! Patterns for database, interface definition, build and configuration languages.
 
 use super::comments::{C_WITH_HASH, HASH};
 use super::{Comments, PLAIN, Syntax, line, margin, member, typed};

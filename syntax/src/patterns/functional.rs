@@ -1,4 +1,4 @@
-//! Functional and logic languages, Lisps and proof assistants.
+//! Patterns for functional and logic languages, Lisps and proof assistants.
 
 use super::{Comments, Declaration, PLAIN, Syntax, line, margin, member, section};
 use crate::symbols::SymbolKind::{

@@ -77,7 +77,6 @@ pub(crate) struct Syntax {
     pub(crate) declarations: &'static [Declaration],
 }
 
-/// Defaults, which suit most languages.
 pub(crate) const PLAIN: Syntax = Syntax {
     languages: &[],
     comments: comments::C,
@@ -306,24 +305,26 @@ struct Collector<'a> {
     has_clauses: bool,
     found: SymbolList,
     scopes: Vec<Scope>,
-    /// Column of the last list without a name, until a declaration outside of it.
-    list: Option<usize>,
     /// Column of the open anonymous list. The first declaration outside of the list resets it.
+    list: Option<usize>,
+    /// Container, kind and name of the symbols that are recorded only once: variables, constants, and all symbols of a
+    /// language whose functions have several clauses.
     seen: HashSet<(Option<u32>, SymbolKind, &'a [u8])>,
-    /// Owners of names that are defined outside of them, such as `Account` in `Account:close`.
+    /// Indexes of types and modules by name, to find the container of an out-of-line definition like `Account:close`.
     owners: HashMap<&'a [u8], u32>,
 }
 
 /// A symbol to which later lines may belong.
 #[derive(Clone, Copy)]
 struct Scope {
-    /// Twice the column, plus one if equally indented lines do not belong to the symbol.
+    /// Nesting level: twice the column for a section, which also contains equally indented lines, and one more
+    /// otherwise.
     level: usize,
     symbol: u32,
 }
 
 impl<'a> Collector<'a> {
-    /// Closes the section with the line at `column`.
+    /// Closes the scopes that start at `column` or to its right.
     fn close(&mut self, column: usize) {
         self.scopes.retain(|scope| scope.level < 2 * column);
     }
@@ -406,7 +407,8 @@ impl<'a> Collector<'a> {
         true
     }
 
-    /// Adds the further symbols of a line. They are members of its first symbol if that is a type.
+    /// Adds each further name that `regex` finds in a line. If the line's first symbol is a type, they become its
+    /// members.
     fn declare_extra(
         &mut self,
         kind: SymbolKind,
@@ -435,8 +437,8 @@ impl<'a> Collector<'a> {
         }
     }
 
-    /// Returns the owner of a name that is defined outside of it, such as `Account` in `Account:close`. Adds a symbol
-    /// for the owner if the file has none.
+    /// Returns the container of an out-of-line definition, such as `Account` in `Account:close`. Adds a symbol for the
+    /// container if the file has none.
     fn owner(
         &mut self,
         name: std::ops::Range<usize>,

@@ -1,4 +1,4 @@
-//! Scripting languages.
+//! Patterns for scripting languages.
 
 use super::comments::{HASH, PYTHON};
 use super::{Comments, PLAIN, Syntax, line, margin, member, section, typed};
@@ -101,7 +101,7 @@ pub(super) const SYNTAXES: &[Syntax] = &[
                 Function,
                 r"(?:[\w.]*@[\w.]+\s+)*NAME(?:\{[^}]*\})?\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)(?:\s*::\s*[^=]+)?(?:\s*where\s+[^=]+)?\s*=(?:[^=]|$)",
             ),
-            // The head continues on the next line.
+            // A function whose parameter list continues on the next line.
             margin(Function, r"(?:@[\w.]+\s+)*NAME(?:\{[^}]*\})?\([^()]*::[^()]*$"),
         ],
         ..PLAIN

@@ -39,12 +39,10 @@ pub(crate) type Rule = (&'static str, Action);
 /// Usual name of the field with a definition's name.
 pub(crate) const NAME: &str = "name";
 
-/// Defines a symbol with its name in the field `name`.
 pub(crate) const fn define(kind: SymbolKind) -> Action {
     Action::Define(kind, NAME)
 }
 
-/// Like [`define`], unless the definition is local.
 pub(crate) const fn define_global(kind: SymbolKind) -> Action {
     Action::DefineGlobal(kind, NAME)
 }

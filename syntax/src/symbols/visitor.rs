@@ -187,8 +187,8 @@ impl<'a> Visitor<'a> {
         }
     }
 
-    /// Adds a symbol to the current container. Returns `None` beyond the limit, and for the names `_` and empty, which
-    /// error recovery can produce.
+    /// Adds a symbol to the current container. Returns `None` if the symbol limit is reached, or if the name is `_` or
+    /// empty. The parser's error recovery can produce empty names.
     pub(crate) fn add(
         &mut self,
         kind: SymbolKind,

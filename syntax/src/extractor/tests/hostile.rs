@@ -77,7 +77,7 @@ fn binary_and_broken_input() {
     for language in each_language() {
         for input in broken.into_iter().chain([&*noise]) {
             let found = extractor.extract(language, input, &Limits::default());
-            // Noise may be too much work for a grammar. Everything else is parsed.
+            // Random input may exceed the step budget. No other error is acceptable.
             let is_refused = matches!(found, Err(SymbolError::TimedOut { .. }));
             if is_refused && input == noise && grammars::for_language(language).is_some() {
                 continue;

@@ -1,7 +1,7 @@
 //! Highlights text by its words and punctuation, in one pass and without a syntax tree.
 //!
-//! [`lexicon`] has the rules of each language. [`tokens`] applies those for spans and words, [`lines`] those for the
-//! beginnings of lines, and [`tags`] and [`yaml`] read what rules cannot describe.
+//! [`lexicon`] has the rules of each language. [`tokens`] applies the rules for spans and words, and [`lines`] the
+//! rules for the beginnings of lines. [`tags`] and [`yaml`] handle syntax that rules cannot describe.
 
 mod lexicon;
 mod lines;

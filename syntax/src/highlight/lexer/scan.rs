@@ -1,4 +1,4 @@
-//! Searches in the text. The lexer reads ahead only through these functions, so tests can count its work.
+//! Scanning functions. The lexer reads ahead only through these, so tests can count the bytes that it reads.
 
 #[cfg(test)]
 thread_local! {

@@ -87,7 +87,7 @@ fn a_snippet_may_begin_within_a_comment_or_string() {
     }
 }
 
-/// Text made of the delimiters that lexicons know.
+/// Generates text from the delimiters that occur in lexicons.
 fn text(pieces: usize) -> impl Strategy<Value = String> {
     let words = [
         "\n",

@@ -7,7 +7,7 @@ use super::lexicon::{Flag, Span};
 use super::scan::{find, is_word, line_end, next_line, skip, skip_blanks};
 use crate::highlight::style::Style;
 
-/// Bytes of the longest keyword that matches in any case.
+/// Maximum length in bytes of a case-insensitive keyword.
 const MAX_KEYWORD: usize = 32;
 /// Bytes of the longest character literal, `'\u{10ffff}'`.
 const MAX_CHARACTER: usize = 12;
@@ -113,7 +113,7 @@ impl Lexer<'_> {
         match span.style {
             _ if !span.crosses_lines => None,
             Style::Comment => Some(self.text.len()),
-            // In a snippet, the delimiter may as well close a string that began above.
+            // Colour only the rest of the line: in a snippet, this delimiter may close a string that began above.
             _ => Some(line_end(self.text, self.at + span.open.len())),
         }
     }

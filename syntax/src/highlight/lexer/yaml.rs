@@ -5,7 +5,7 @@ use super::scan::{find, line_end, next_line, skip, skip_blanks};
 use crate::highlight::style::Style;
 
 impl Lexer<'_> {
-    /// Consumes a line from its first visible byte at `start`, as far as it is in block style.
+    /// Consumes the block-style part of a line. `start` is the line's first non-blank byte.
     pub(super) fn yaml_line(&mut self, start: usize, end: usize) {
         let line = self.at;
         // A block scalar has the lines that are indented further than its key or dash.

@@ -1,4 +1,4 @@
-//! Bindings and functions.
+//! Builder methods that define names and functions.
 
 use tree_sitter::Node;
 
@@ -111,7 +111,7 @@ impl Builder<'_> {
         self.set_role(Some(binding), Role::Import);
     }
 
-    /// Like [`Builder::alias`], for a name that is written only here, as after `as`.
+    /// Like [`Builder::alias`], but also records the name's occurrence, as needed for the name after `as`.
     pub(crate) fn import_as<'t>(&mut self, name: impl MaybeNode<'t>, value: ExprId) {
         self.occurs(name, value);
         self.alias(self.text(name), value);
@@ -169,7 +169,7 @@ impl Builder<'_> {
         self.change(binding, |it| it.role = role);
     }
 
-    /// Reads a function in a scope of its own. `read` calls the methods below.
+    /// Reads a function in a new scope. `read` adds its parameters and result with the methods below.
     pub(crate) fn function(&mut self, read: impl FnOnce(&mut Self)) -> ExprId {
         self.inside(ScopeKind::Block, |builder| {
             builder

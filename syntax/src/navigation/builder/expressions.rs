@@ -1,4 +1,4 @@
-//! Names, members, calls and the other expressions.
+//! Builder methods for names, members, calls and other expressions.
 
 use tree_sitter::Node;
 
@@ -26,7 +26,7 @@ impl Builder<'_> {
         expr
     }
 
-    /// Looks a name up in the current scope, without an occurrence.
+    /// Adds an expression for a name in the current scope, without recording an occurrence.
     pub(crate) fn lookup(&mut self, name: &str, space: Space, at: usize) -> ExprId {
         let key = self.key(name, space);
         self.add(Expr::Name { key, scope: self.scope, at: at as u32 })
@@ -38,7 +38,7 @@ impl Builder<'_> {
         self.occurs(node, expr)
     }
 
-    /// Looks a member up, without an occurrence.
+    /// Adds an expression for a member of `of`, without recording an occurrence.
     pub(crate) fn select(&mut self, of: ExprId, name: &str, space: Space) -> ExprId {
         let key = self.key(name, space);
         self.add(Expr::Member { of, key })

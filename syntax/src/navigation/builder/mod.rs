@@ -20,7 +20,7 @@ use super::model::{
 use crate::SymbolKind;
 use crate::grammars::{children, children_in_field};
 
-/// Deeper nodes are not read, which bounds the stack. Their names are guesses.
+/// Deeper nodes are not read, which bounds the stack. Names in them are matched by name only.
 const MAX_DEPTH: usize = 150;
 /// Limit on the nesting of scopes, and so on the steps of a lookup.
 const MAX_SCOPE_DEPTH: usize = 2 * MAX_DEPTH;
@@ -34,7 +34,7 @@ pub(crate) trait MaybeNode<'t>: Into<Option<Node<'t>>> + Copy {
         self.into()?.child_by_field_name(name)
     }
 
-    /// Returns the node, if the limit on work allows looking through its children.
+    /// Charges one step for each child of the node. Returns `None` if the step limit is exceeded.
     fn searched(self) -> Option<Node<'t>> {
         self.into().filter(|node| steps::take(node.child_count() as usize))
     }
@@ -183,7 +183,7 @@ impl<'a> Builder<'a> {
         self.read(node)
     }
 
-    /// Must be called before any of the node's children is read.
+    /// Returns the type that the context expects of a node. Must be called before any of its children is read.
     pub(crate) fn expected(&self, node: Node<'_>) -> ExprId {
         if self.expected.0 == node.id() { self.expected.1 } else { UNKNOWN }
     }

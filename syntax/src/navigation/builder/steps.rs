@@ -20,7 +20,7 @@ pub(super) fn limited(bytes: usize, read: impl FnOnce()) -> bool {
     LEFT.get() > 0
 }
 
-/// Returns whether these steps are within the limit.
+/// Charges `steps` to the current thread's counter. Returns false if the limit is exceeded.
 pub(super) fn take(steps: usize) -> bool {
     LEFT.set(LEFT.get().saturating_sub(steps));
     LEFT.get() > 0

@@ -26,7 +26,7 @@ pub(super) static RULES: Rules = Rules {
     has_namespaces: true,
     has_overloads: true,
     has_all_symbols: true,
-    // Files are large, and hundreds of them define the same fields.
+    // Lower than the default: C files are large, and hundreds of them define the same fields.
     guessed_files: 4,
     prepare: blank_annotations,
     // A macro can open a namespace, and a header can have `using namespace`.
@@ -224,7 +224,7 @@ fn initializers(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
 }
 
 fn template_parameters(b: &mut Builder<'_>, node: Node<'_>) {
-    // Finding a sibling starts at the root of the tree.
+    // Check the text first, because `prev_named_sibling` is slow: it descends from the root of the tree.
     if !b.follows(node, b'>') {
         return;
     }

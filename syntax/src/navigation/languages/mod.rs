@@ -1,4 +1,4 @@
-//! The languages whose scopes and types are known, one file each.
+//! The navigation rules of each supported language, one module each.
 
 mod c;
 mod c_sharp;
@@ -69,9 +69,9 @@ pub(crate) struct Rules {
     /// Finds the file of an imported module. If there is no such file, the module is treated as a package.
     pub(crate) import: fn(&mut Resolver<'_>, FileNo, &str) -> Option<FileNo>,
     pub(crate) package_member: fn(&mut Resolver<'_>, FileNo, &str, Query<'_>) -> Meaning,
-    /// Looks for a name that no scope of its file has.
+    /// Looks up a name that is not bound in any scope of its file.
     pub(crate) global: fn(&mut Resolver<'_>, FileNo, Query<'_>) -> Meaning,
-    /// Looks for a member that neither a type nor its bases have.
+    /// Looks up a member that was not found in a type or its bases.
     pub(crate) inherited: Option<fn(&mut Resolver<'_>, &Value, Query<'_>) -> Meaning>,
 }
 

@@ -48,14 +48,14 @@ fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) -> Option<Fil
                         || id.path.ends_with(PACKAGE_FILE)
                         || own.starts_with(top));
                 let file = resolver.load(Some(id).filter(|_| is_usual || is_near)?)?;
-                // A module inside a package is not imported by its name alone.
+                // Reject a module inside a package: importing it would need the package's name.
                 resolver.first_of(file, vec![join(top, PACKAGE_FILE)]).is_none().then_some(file)
             },
         )
     })
 }
 
-/// Finds a module in a package. The empty package is that of the file itself.
+/// Finds a module in a package. An empty `package` means the package that `from`, an `__init__.py`, defines.
 fn package_member(
     resolver: &mut Resolver<'_>,
     from: FileNo,

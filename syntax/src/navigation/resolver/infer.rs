@@ -299,7 +299,7 @@ impl Resolver<'_> {
     }
 }
 
-/// Returns a scope's type, in which each type parameter around it stands for itself.
+/// Returns a scope's type without substituting the type parameters of the scope or its enclosing scopes.
 pub(super) fn generic_object(file: FileNo, parsed: &ParsedFile, scope: ScopeId) -> Value {
     let parameters = parsed.enclosing(scope).flat_map(|it| &parsed.scope(it).type_parameters);
     let places = parameters.map(|&binding| Place::of(file, binding));

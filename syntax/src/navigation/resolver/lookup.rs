@@ -14,7 +14,7 @@ use crate::navigation::model::{
 
 /// Limit on the definitions of one name that a lookup returns.
 const MAX_HITS: usize = 16;
-/// Limit on the bases, and on the globs, of one scope that are followed.
+/// Maximum number of base types, and of wildcard imports, that are followed from one scope.
 const MAX_BASES: usize = 64;
 /// Number of files that a search in a namespace reads per batch, until it finds a definition.
 const FILES_AT_ONCE: usize = 3;
@@ -117,8 +117,8 @@ impl Meaning {
 }
 
 impl Resolver<'_> {
-    /// Returns the definitions that an expression names. When an import is followed, `space` is the query that led to
-    /// it, because an import itself belongs to every namespace.
+    /// Returns the definitions that an expression names. An import belongs to every namespace, so when one is followed,
+    /// `space` passes on the original query's namespace.
     pub(super) fn meaning(
         &mut self,
         file: FileNo,
@@ -181,7 +181,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// Chooses among the definitions that a lookup has found.
+    /// Filters `places` by the query, if any of them fits it, and sorts them with the nearest first.
     pub(crate) fn among(&self, mut places: Vec<Place>, query: Query<'_>) -> Meaning {
         if places.iter().any(|&place| self.accepts(place, query)) {
             places.retain(|&place| self.accepts(place, query));
@@ -212,7 +212,7 @@ impl Resolver<'_> {
         })
     }
 
-    /// Continues a lookup whose result so far is not final.
+    /// Returns `first` if it is final, and otherwise combines it with the result of the lookup `next`.
     fn or_else(
         &mut self,
         first: Meaning,
@@ -261,7 +261,7 @@ impl Resolver<'_> {
                 continue;
             }
             if let Expr::Package(_) = parsed.expr(parsed.binding(import).value) {
-                // A package has no definition, so its import stands for it.
+                // A package has no definition of its own, so the import is returned instead.
                 meaning = self.among(vec![place], query);
             } else {
                 self.following.push(place);
@@ -487,7 +487,8 @@ impl Resolver<'_> {
         })
     }
 
-    /// Looks in the traits that a type's own file implements for it, and then in the type of its member `target`.
+    /// Looks for a member in the traits that are implemented for `this` in its own file, and then in its associated
+    /// type named `target`, such as `Deref::Target`.
     pub(crate) fn implemented(&mut self, this: &Value, query: Query<'_>, target: &str) -> Meaning {
         let &Value::Scope(file, own, _) = this else { return Meaning::Absent };
         let parsed = self.parsed(file);
@@ -524,8 +525,8 @@ impl Resolver<'_> {
         }
     }
 
-    /// Looks in the scopes of a namespace in all files. A namespace that `is_written` in the code may be relative, so
-    /// it also matches the end of a longer one, and other repositories are searched too.
+    /// Looks a name up in a namespace, across all files. If `is_written`, the namespace is spelled out in the code and
+    /// may be relative, so it also matches the end of a longer namespace, and other repositories are searched too.
     pub(crate) fn in_namespace(
         &mut self,
         from: FileNo,

@@ -246,7 +246,7 @@ impl<'a> Resolver<'a> {
         references
     }
 
-    /// Translates a place of a target into this resolver's file numbers.
+    /// Loads a definition's file, and returns its place with this resolver's file number.
     fn reopen(&mut self, (id, place): &(FileId, Place)) -> Option<Place> {
         let file = self.open(id)?;
         let exists =

@@ -1,5 +1,6 @@
-//! Rules out uses in a C file by its own declarations. Resolving each `x->name` would search for the struct of `x` and
-//! read its header. C++ has inheritance and implicit receivers, so this does not apply to it.
+//! Rules out references in a C file using only that file's declarations. This avoids searching for and reading the
+//! header with the struct of `x` for each `x->name`. It is unsound for C++, which has inheritance and implicit
+//! receivers.
 
 use super::{FileNo, Place, Resolver};
 use crate::SymbolKind;

@@ -10,9 +10,9 @@ use crate::navigation::model::{Binding, ParsedFile, ROOT, Role, Scope, ScopeKind
 
 /// Limit on the files that are read for one search.
 pub(crate) const MAX_CANDIDATES: usize = 12;
-/// Limit on the results of a search by path, of which few are read.
+/// Limit on the results of a search by path. It is higher because few of the results are read.
 const MAX_PATHS: usize = 64;
-/// Limits on the bindings of one name in one file that are scanned, and that are returned.
+/// Maximum numbers of bindings, per name and file, that a lookup scans and returns.
 const MAX_SCANNED: usize = 4096;
 const MAX_FOUND: usize = 64;
 /// The repository number of the preludes, which no real repository has.

@@ -32,7 +32,7 @@ pub(super) struct Lexer<'a> {
     at: usize,
 }
 
-/// Converts a position in a content, which has at most 4 GiB.
+/// Converts an offset to `u32`. Contents have at most 4 GiB.
 fn position(at: usize) -> u32 {
     u32::try_from(at).unwrap_or(u32::MAX)
 }

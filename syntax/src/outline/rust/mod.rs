@@ -21,7 +21,7 @@ pub(crate) struct Unwrapped<'a> {
 }
 
 impl Unwrapped<'_> {
-    /// Turns the rewritten structs back into structs.
+    /// Restores the kind of the `bitflags!` structs that were rewritten as traits for parsing.
     pub(crate) fn restore_kinds(&self, symbols: &mut [Symbol]) {
         if self.structs.is_empty() {
             return;
@@ -79,7 +79,7 @@ impl Pass<'_> {
 
     fn blank(&mut self, start: u32, end: u32) {
         if let Some(bytes) = self.text.to_mut().get_mut(start as usize..end as usize) {
-            // Line ends are kept, since they end remaining comments.
+            // Line feeds are kept, because they terminate line comments that are not blanked.
             for byte in bytes.iter_mut().filter(|byte| **byte != b'\n') {
                 *byte = b' ';
             }
@@ -282,8 +282,8 @@ impl Pass<'_> {
         }
     }
 
-    /// Reads a value without a type to the item's end. In `const A = 1;`, a type replaces the value, since the grammar
-    /// requires one.
+    /// Skips from the `=` of an item without a type to the item's end. The grammar requires a type in `const A = 1;`,
+    /// so a dummy type replaces the value.
     fn value(&mut self, word: Span, equals: u32) {
         let mut end = self.lexer.here();
         let mut closed = None;

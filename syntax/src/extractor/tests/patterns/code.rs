@@ -1,4 +1,4 @@
-//! Tests for compiled languages, hardware and shaders.
+//! Tests for compiled, hardware description and shader languages.
 
 use super::assert_symbols;
 

@@ -1,4 +1,4 @@
-//! Tests for databases, interfaces, builds and configuration.
+//! Tests for database, interface definition, build and configuration languages.
 
 use super::assert_symbols;
 

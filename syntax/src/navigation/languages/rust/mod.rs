@@ -266,7 +266,7 @@ fn path(b: &mut Builder<'_>, node: Option<Node<'_>>, space: Space) -> ExprId {
     }
 }
 
-/// Reads one name of a path, after the part `of`.
+/// Reads one segment of a path. `of` is the path before it.
 fn segment(
     b: &mut Builder<'_>,
     of: Option<ExprId>,
@@ -310,7 +310,7 @@ fn call(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     method_result(b, receiver, b.text(method.field("field")), result)
 }
 
-/// Corrects the result of the methods that standard traits give to any type.
+/// Returns a method call's type: `result`, except for methods of standard traits such as `clone` and `into`.
 fn method_result(b: &mut Builder<'_>, receiver: ExprId, method: &str, result: ExprId) -> ExprId {
     match method {
         "clone" | "to_owned" => receiver,
@@ -335,7 +335,7 @@ fn struct_expression(b: &mut Builder<'_>, node: Node<'_>) -> ExprId {
     of
 }
 
-/// Reads type parameters and `where` clauses, and returns the bounds of the item itself.
+/// Reads type parameters and `where` clauses. Returns the item's own bounds, such as a trait's supertraits.
 fn generics(b: &mut Builder<'_>, node: Node<'_>) -> Vec<ExprId> {
     for parameter in node.field("type_parameters").parts().filter(|it| !it.is("lifetime_parameter"))
     {

@@ -16,7 +16,7 @@ const STANDARD: &[&str] = &[
     "std", "str", "u8", "u16", "u32", "u64", "u128", "usize",
 ];
 
-/// Finds `crate`, `super`, `super/super` and so on, or a module below the file's, such as `a/b`.
+/// Finds the file of `module`: `crate`, `super`, `super/super` and so on, or a submodule of `from`, such as `a/b`.
 pub(super) fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) -> Option<FileNo> {
     let path = resolver.id(from).path.clone();
     let is_root = CRATE_ROOTS.contains(&last_component(&path));
@@ -36,7 +36,7 @@ pub(super) fn import(resolver: &mut Resolver<'_>, from: FileNo, module: &str) ->
         return resolver
             .first_of(from, files_of(outer).into_iter().chain(roots_in(outer)).collect());
     }
-    // The modules of a test or an example are beside it.
+    // A test or an example is a crate root, so its modules are in the same folder.
     let candidates = [own, folder(&path)].map(|folder| files_of(&join(folder, module)));
     resolver.first_of(from, candidates.concat())
 }
@@ -69,7 +69,7 @@ fn enclosing_module(b: &Builder<'_>, scope: ScopeId) -> ScopeId {
     b.file.enclosing(scope).find(|&it| b.file.scope(it).kind == ScopeKind::Module).unwrap_or(ROOT)
 }
 
-/// Reads `self`, `super` or `crate` in a path, after the part `of`.
+/// Reads `self`, `super` or `crate` in a path. `of` is the path before it.
 pub(super) fn keyword(b: &mut Builder<'_>, of: Option<ExprId>, keyword: &str) -> ExprId {
     let module = match of.map(|of| b.file.expr(of)) {
         None => enclosing_module(b, b.scope),
