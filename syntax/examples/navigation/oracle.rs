@@ -56,7 +56,7 @@ impl Oracle {
                     continue;
                 }
                 let mut symbol = occurrence.symbol;
-                // Local symbols are unique only per file. SCIP gives (type) parameters global symbols; they count as local.
+                // Local symbols are unique only per file. Parameters have global symbols, but count as local here.
                 if symbol.starts_with("local ") {
                     symbol = format!("{symbol} {path}");
                 } else if symbol.ends_with([')', ']']) {
