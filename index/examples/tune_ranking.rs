@@ -50,7 +50,7 @@ fn rank(set: &ShardSet, pair: &Pair, weights: Weights) -> Result<Option<usize>, 
     }))
 }
 
-/// Mean reciprocal rank, and the shares of ranks 1 and up to 5.
+/// Returns the mean reciprocal rank, and the shares of queries with a relevant result first and in the top five.
 fn figures(
     set: &ShardSet,
     pairs: &[&Pair],

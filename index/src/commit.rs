@@ -21,7 +21,7 @@ use crate::segment::tables::flag;
 pub(crate) const LATEST: u32 = 4_000_000_000;
 const TIME_DIGITS: usize = 6;
 const KEY_BYTES: usize = TIME_DIGITS + 8;
-/// The first of the 64 characters that are the digits of a key. They sort after `/`.
+/// Keys are written in base 64, with consecutive ASCII characters from this one as digits. All sort after `/`.
 const ZERO: u8 = b'0';
 const PERSON_BYTES: usize = 512;
 /// The content id of a change starts with this many bytes of its commit's id. The rest is a hash of path and content.
@@ -218,8 +218,8 @@ impl NewCommit {
         std::iter::once(message).chain(files)
     }
 
-    /// Merged segments store equal ids once. The id includes a part of the commit's id, so that a repository cannot
-    /// forge the id of a change in another repository.
+    /// Returns the content id of a change. Merging deduplicates by id, so the id includes a part of the commit's id:
+    /// otherwise, a repository could forge the id of a change in another repository.
     fn id_of(&self, path: &[u8], text: &[u8]) -> ContentId {
         let mut hash = Xxh3::new();
         [path, &[0], text].iter().for_each(|bytes| hash.update(bytes));
@@ -233,7 +233,7 @@ pub(crate) fn file_path(stored: &[u8]) -> Option<&[u8]> {
     stored.get(KEY_BYTES..)?.strip_prefix(b"/")
 }
 
-/// The fields in the path of a message's document.
+/// The author and committer fields, which are stored in the path of a commit message's document.
 pub(crate) struct People<'a> {
     pub(crate) authored: i64,
     pub(crate) author: &'a str,

@@ -57,7 +57,7 @@ impl fmt::Debug for ContentId {
     }
 }
 
-/// Facts about a repository that the index needs. The catalog owns them and passes a copy with each update.
+/// Metadata of a repository. The catalog owns it and passes a copy with each update.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RepositoryInfo {
     /// Identity in the catalog.
@@ -68,11 +68,11 @@ pub struct RepositoryInfo {
     pub name: String,
     /// Name of the default branch, without `refs/heads/`; `None` for an empty repository.
     pub default_branch: Option<String>,
-    /// Whether its forge reports it as a fork of another repository.
+    /// Whether the forge reports the repository as a fork.
     pub fork: bool,
-    /// Whether its owner archived it on the forge.
+    /// Whether the repository is archived on its forge.
     pub archived: bool,
-    /// Whether anyone may read it.
+    /// Whether anyone may read the repository.
     pub public: bool,
     /// SPDX identifier of its licence, if one was detected.
     pub license: Option<String>,
@@ -96,7 +96,7 @@ pub struct ForgeTexts {
 /// searches treat all parts as one repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
-    /// Identity of the whole repository, which its first part has, too.
+    /// Id of the whole repository. The first part has the same id.
     pub whole: RepositoryId,
     /// Number of this part, from 0.
     pub number: u32,
@@ -112,7 +112,7 @@ impl Part {
 }
 
 impl RepositoryInfo {
-    /// The identity of the whole repository, also for a part.
+    /// Returns the repository's id or, for a part, the id of the whole repository.
     pub fn whole(&self) -> RepositoryId {
         self.part.map_or(self.id, |part| part.whole)
     }
@@ -181,13 +181,13 @@ pub enum RevisionChange {
 /// A change of one repository, which `Shard::apply` applies atomically.
 #[derive(Clone, Debug)]
 pub struct RepositoryUpdate {
-    /// Current facts from the catalog.
+    /// The repository's current metadata from the catalog.
     pub repository: RepositoryInfo,
     /// Changed revisions. All others stay as they are.
     pub revisions: Vec<RevisionChange>,
 }
 
-/// Reason why only a document's path is indexed, or its text without definitions.
+/// Reason why a document's content, or some or all of its definitions, are not indexed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[repr(u8)]
@@ -210,7 +210,7 @@ pub enum OmitReason {
     NoDefinitions = 8,
     /// More definitions than are kept for one file: `sym:` finds only the first ones.
     SomeDefinitions = 9,
-    /// Binary content in a file with the name of source code or another text.
+    /// Binary content in a file whose name indicates source code or other text.
     BinarySource = 10,
 }
 

@@ -21,7 +21,7 @@ pub enum IndexError {
     Damaged {
         /// Path of the damaged file.
         path: PathBuf,
-        /// Mismatch that was found.
+        /// Description of the mismatch.
         detail: String,
     },
     /// The file was written by a newer version.
@@ -31,10 +31,10 @@ pub enum IndexError {
         path: PathBuf,
         /// Format number in the file.
         found: u32,
-        /// Newest format number that is known.
+        /// Newest format number that this version can read.
         known: u32,
     },
-    /// An update starts from another commit than the indexed one. Send the revision's complete listing instead.
+    /// An update's base commit is not the indexed commit. Send the revision's complete listing instead.
     #[error(
         "{repository}: the index holds {held:?} of {revision}, not {from}; send the whole listing"
     )]

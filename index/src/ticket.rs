@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use crate::document::RepositoryId;
 use crate::trigram::fold;
 
-/// The kinds of forge content that are searched apart from code.
+/// The kinds of forge content that are searched separately from code.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum TicketKind {
     /// An entry of the forge's issue tracker, selected by `type:issue`.
@@ -49,7 +49,7 @@ impl TicketKind {
         }
     }
 
-    /// The branch that holds all tickets of this kind, and no others.
+    /// The internal branch under which the index stores all tickets of this kind.
     pub const fn branch(self) -> &'static str {
         match self {
             Self::Issue => "issues",
@@ -93,7 +93,7 @@ pub struct Ticket {
     pub created_at: Option<i64>,
     /// Time of the last change or comment, in seconds since 1970.
     pub updated_at: i64,
-    /// For an account: a repository that must be visible, too, for a search to find the account.
+    /// For an account: a search finds the account only if the caller may also see this repository.
     pub shown_with: Option<RepositoryId>,
 }
 
@@ -120,15 +120,15 @@ impl Attribute {
         }
     }
 
-    /// Returns the text that a path with this value contains.
+    /// Returns the substring that encodes this attribute with `value` in a ticket's path.
     pub(crate) fn text(self, value: &str) -> String {
         let mut text = ";".to_owned();
         write(&mut text, self.as_str(), value);
         text
     }
 
-    /// Returns a regular expression for paths with a number in this range. The bounds are also encoded in the name of
-    /// its group, where [`Test::of_regex`] reads them.
+    /// Returns a regular expression for paths in which this attribute is in `from..=to`. The bounds are also encoded in
+    /// the name of a capture group, where [`Test::of_regex`] reads them.
     pub(crate) fn between(self, from: i64, to: i64) -> String {
         let digits = |number: i64| format!("{number:010}").into_bytes();
         let numbers = between(&digits(from), &digits(to));
@@ -172,7 +172,7 @@ pub(crate) fn attributes(path: &[u8]) -> impl Iterator<Item = &str> {
 /// Key for [`Ticket::shown_with`].
 pub(crate) const SHOWN_WITH: &str = "shown-with";
 
-/// Highest number with the ten digits that paths use: a time in the year 2286.
+/// The largest time that fits the ten digits used in paths. It is in the year 2286.
 pub(crate) const LATEST: i64 = 9_999_999_999;
 
 impl Ticket {
@@ -181,7 +181,7 @@ impl Ticket {
         format!("{}/{}/{number}", number / 10_000, number / 100)
     }
 
-    /// Returns the name of the ticket's file, which has all attributes.
+    /// Returns the ticket's file name, which encodes all its attributes.
     pub fn name(&self) -> String {
         let mut name = ";".to_owned();
         let mut put =
@@ -238,14 +238,13 @@ impl Ticket {
     }
 }
 
-/// Appends an attribute. Characters that would end it are escaped as in URLs.
+/// Appends an attribute to a file name. Delimiter characters in the value are percent-encoded.
 fn write(name: &mut String, key: &str, value: &str) {
     name.push_str(key);
     name.push(':');
     for c in value.chars() {
         match c {
             '%' | ';' | '/' => {
-                // Writing to a string cannot fail.
                 let _ = write!(name, "%{:02X}", u32::from(c));
             }
             c if c.is_control() => name.push(' '),

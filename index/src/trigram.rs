@@ -1,9 +1,8 @@
-//! Trigrams, and the two case foldings that let one index serve searches with and without regard to case.
+//! Trigrams, and the two case foldings that let one index serve case-sensitive and case-insensitive searches.
 //!
-//! A unit's gram set holds every 3-byte window of its bytes, each byte mapped by [`fold_byte`]. A unit with any
-//! non-ASCII byte also holds every window of its text after [`fold_text`]. Patterns are planned in the folded space,
-//! where all texts that match, with or without regard to case, have become the same bytes. So no plan excludes a unit
-//! that matches.
+//! A unit's gram set holds every 3-byte window of its bytes, each byte mapped by [`fold_byte`] to a 7-bit value, called
+//! a slot. A unit with any non-ASCII byte also holds every window of its text after [`fold_text`]. Patterns are planned
+//! on folded text, where all case variants of a match have the same bytes, so no plan excludes a unit that matches.
 
 use std::fmt;
 use std::sync::LazyLock;
@@ -83,8 +82,8 @@ const fn fold_byte_table() -> [u8; 256] {
     while byte < 256 {
         table[byte] = match byte as u8 {
             ascii @ 0..=0x7F => ascii.to_ascii_lowercase(),
-            // Upper and lower case are 0x20 apart in Latin-1 and in most of Cyrillic. Dropping that bit costs the
-            // least, and makes the folded grams equal the raw ones.
+            // Upper and lower case differ by 0x20 in Latin-1 and in most of Cyrillic. Dropping that bit loses the least
+            // information, and gives such text the same grams before and after `fold_text`.
             continuation @ 0x80..=0xBF => FREE_SLOTS[24 + (continuation & 0x1F) as usize],
             rare => FREE_SLOTS[(rare % 24) as usize],
         };
@@ -103,9 +102,9 @@ const fn fold_byte_table() -> [u8; 256] {
 }
 
 /// Maps a byte to its 7-bit slot: ASCII letters to lower case, other ASCII bytes to themselves, and bytes from 0x80 on,
-/// several to one, to slots that text does not use.
+/// many-to-one, to slots that ASCII text does not use.
 ///
-/// Must be applied only once: a slot is not a byte.
+/// The result must not be folded again, since a slot may equal an upper-case letter.
 #[inline]
 #[must_use]
 pub const fn fold_byte(byte: u8) -> u8 {
@@ -129,7 +128,7 @@ impl Gram {
         )
     }
 
-    /// The gram with this number; `None` from [`GRAM_COUNT`] on.
+    /// The gram with this number; `None` if it is [`GRAM_COUNT`] or more.
     #[inline]
     #[must_use]
     pub const fn from_number(number: u32) -> Option<Self> {
@@ -209,8 +208,8 @@ pub(crate) fn fold(text: &str) -> String {
     String::from_utf8_lossy(&folded).into_owned()
 }
 
-/// Calls `look` with each form of a text whose grams an index holds: the text as it is and, unless it is ASCII, folded
-/// by [`fold_text`]. `folded` is a buffer for reuse.
+/// Calls `look` with each form of a text that is indexed: the original and, unless it is ASCII, the result of
+/// [`fold_text`]. `folded` is a scratch buffer.
 pub(crate) fn forms(text: &[u8], folded: &mut Vec<u8>, mut look: impl FnMut(&[u8])) {
     look(text);
     if !text.is_ascii() {
@@ -276,7 +275,7 @@ const PAGE: usize = 256;
 const CASED: [std::ops::Range<u32>; 4] =
     [0x80..0x3000, 0xA000..0xAC00, 0xF900..0x1_2000, 0x1_4000..0x2_0000];
 
-/// The folds of the characters that change, in pages of 256.
+/// A two-level lookup table for the characters that folding changes, in pages of 256 characters.
 struct FoldTable {
     /// For each page of characters, 0 or the index in `folds` plus one.
     pages: Vec<u16>,

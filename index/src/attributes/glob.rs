@@ -9,7 +9,7 @@ const MAX_PATTERN: usize = 2048;
 /// Maximum memory of one compiled pattern, in bytes.
 const MAX_COMPILED: usize = 256 * 1024;
 
-/// A pattern relative to the folder of its file.
+/// A pattern relative to the folder of its `.gitattributes` file.
 #[derive(Debug)]
 pub(super) struct Glob {
     regex: Regex,

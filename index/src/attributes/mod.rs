@@ -204,7 +204,7 @@ fn split_pattern(line: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     }
 }
 
-/// Reads the characters after a backslash in a C-style quotation, and returns their number.
+/// Decodes the escape sequence after a backslash in a C-style quoted string. Returns the number of bytes read.
 fn unescape(rest: &[u8], pattern: &mut Vec<u8>) -> Option<usize> {
     let byte = match *rest.first()? {
         b'n' => b'\n',

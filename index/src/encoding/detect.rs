@@ -5,7 +5,7 @@ use encoding_rs as whatwg;
 
 use super::{Encoding, Kind, UTF8_BOM, nul};
 
-/// Number of bytes in which a NUL is looked for, as in git (`buffer_is_binary`, xdiff-interface.c).
+/// Number of leading bytes that are checked for a NUL, as in git (`buffer_is_binary`, xdiff-interface.c).
 const BINARY_PROBE: usize = 8_000;
 /// Maximum size of the sample from which an encoding is guessed, in bytes. It consists of lines with non-ASCII
 /// characters.
@@ -124,8 +124,8 @@ fn is_text_character(c: char) -> bool {
     }
 }
 
-/// Returns whether a text is mostly ASCII, or mostly in one script with spaces or line ends. Binary numbers read as
-/// characters belong to many scripts.
+/// Returns whether a text is mostly ASCII, or mostly in one script with spaces or line ends. Binary data decoded as
+/// UTF-16 mixes many scripts.
 fn is_one_script(text: &str) -> bool {
     let script = |c: char| match u32::from(c) {
         0x2e80..=0x9fff | 0xac00..=0xd7ff | 0xff00..=0xffef => 0x100,
@@ -217,8 +217,8 @@ fn sample(content: &[u8]) -> Vec<u8> {
     sample
 }
 
-/// Returns whether bytes are UTF-8 with some damage. Another encoding would then misread the intact characters. In
-/// other encodings, two bytes can look like UTF-8 by chance, but rarely if every byte is a character.
+/// Returns whether the sample is UTF-8 with some corrupt bytes, whose intact characters another encoding would misread.
+/// Text in another encoding can contain valid UTF-8 sequences by chance, but rarely in a single-byte encoding.
 fn is_damaged_utf8(sample: &[u8], is_single_byte: bool) -> bool {
     let (mut valid, mut invalid) = (0, 0);
     for chunk in sample.utf8_chunks() {

@@ -24,7 +24,7 @@ enum Kind {
         big_endian: bool,
         has_bom: bool,
     },
-    /// A Jupyter notebook, whose text contains the code of its cells as typed.
+    /// A Jupyter notebook. The decoded text has the source of its cells without JSON quoting.
     Notebook,
     /// Index in [`LEGACY`].
     Legacy(u8),
@@ -67,7 +67,7 @@ static LEGACY: [&whatwg::Encoding; 34] = [
     whatwg::ISO_8859_16,
     whatwg::ISO_8859_8_I,
 ];
-/// Number in a segment of the first encoding in [`LEGACY`]. 0 stands for no encoding.
+/// The number that segments store for the first encoding in [`LEGACY`]. 0 stands for no encoding.
 const FIRST_LEGACY: u8 = 16;
 /// Names that iconv supports, and which therefore occur in `.gitattributes` and commits, but which the WHATWG does not
 /// define.
@@ -152,7 +152,7 @@ impl Encoding {
         Some(Self(Kind::Legacy(index as u8)))
     }
 
-    /// Returns the number of the encoding in a segment, which is never 0.
+    /// Returns the number that segments store for this encoding, which is never 0.
     pub(crate) fn number(self) -> u8 {
         match self.0 {
             Kind::Utf8WithBom => 1,
@@ -196,12 +196,12 @@ impl Encoding {
         }
     }
 
-    /// Returns whether the file consists of the text's bytes after a byte-order mark.
+    /// Returns whether this is UTF-8 with a byte-order mark.
     pub(crate) fn is_utf8(self) -> bool {
         self.0 == Kind::Utf8WithBom
     }
 
-    /// Encodes a part of the text as it is in the file.
+    /// Converts a part of the decoded text back to the file's encoding.
     #[must_use]
     pub fn encode(self, text: &str) -> Vec<u8> {
         match self.0 {

@@ -17,7 +17,7 @@ fn has_lines(key: &str) -> bool {
     matches!(key, "source" | "input" | "text") || key.starts_with("text/")
 }
 
-/// Extracts the text of a notebook. Returns `None` for invalid JSON, and if there are no such lines.
+/// Extracts the text of a notebook. Returns `None` if the JSON is invalid or has no cell source or output.
 pub(super) fn text(json: &str) -> Option<String> {
     serde_json::from_str::<IgnoredAny>(json).ok()?;
     let (mut text, mut key) = (String::with_capacity(json.len()), String::new());
@@ -63,7 +63,7 @@ fn after_space(json: &str, at: usize) -> usize {
     json.len() - json[at..].trim_ascii_start().len()
 }
 
-/// Joins the string at `start` and those that follow in its list. Returns the end of the last one, too.
+/// Concatenates the JSON string at `start` and the rest of its array. Also returns the end of the last string.
 fn strings(json: &str, start: usize) -> Option<(String, usize)> {
     let (mut lines, mut start) = (String::new(), start);
     loop {

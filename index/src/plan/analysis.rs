@@ -1,4 +1,4 @@
-//! Derives the properties of all matches of a pattern from those of its parts.
+//! Computes, bottom-up over a pattern's syntax tree, the prefixes, suffixes and trigrams that all its matches have.
 
 use regex_syntax::hir::{Hir, HirKind, Repetition};
 
@@ -9,20 +9,20 @@ use super::strings::StringSet;
 /// Maximum number of copies for which a repetition is expanded.
 const MAX_COPIES: u32 = 16;
 
-/// Maximum number of unlimited repetitions expanded in one sequence.
+/// Maximum number of unbounded repetitions that are expanded in one sequence.
 const MAX_WRITTEN_OUT: u32 = 2;
 
-/// Maximum number of strings that an expanded repetition may repeat. This admits Unicode's white space, but not the
-/// letters, whose expansion would gain nothing.
+/// A repetition is expanded only if its operand matches at most this many strings. This admits Unicode's white space,
+/// but not letters, whose expansion would gain nothing.
 const MAX_FORMS: usize = 25;
 
-/// Number of folded bytes on each side of the boundary between two parts that a trigram across it can contain.
+/// A trigram that spans two parts has at most this many bytes in each.
 const BORDER: usize = 2;
 
 /// Properties of all matches of a part of a pattern, in folded text.
 #[derive(Clone, Debug)]
 pub(super) struct Info {
-    /// All matches, if they are few.
+    /// The set of all strings that match, if it is small enough to list.
     exact: Option<StringSet>,
     /// Every match begins with one of these strings.
     prefix: StringSet,
@@ -51,8 +51,8 @@ fn analyse(syntax: &Hir) -> Info {
     }
 }
 
-/// Analyses a sequence of parts. An unlimited repetition, such as ` *` in `name *\(`, is expanded to its shortest forms
-/// and a longer one, so that the grams across its borders are known for each.
+/// Analyses a sequence of parts. Up to `write_out` unbounded repetitions, such as ` *` in `name *\(`, are split into
+/// the cases of [`forms`], so that the trigrams that span the repetition are known for each case.
 fn concat(parts: &[Hir], write_out: u32) -> Info {
     let mut info = Info::empty();
     for (place, part) in parts.iter().enumerate() {
@@ -71,9 +71,8 @@ fn concat(parts: &[Hir], write_out: u32) -> Info {
     info
 }
 
-/// Expands an unlimited repetition to alternatives: no copy if that is allowed, one copy, and two or more. Returns
-/// `None` if that gains nothing, and for anything but a literal or a class, since nested groups would need unlimited
-/// work.
+/// Splits an unbounded repetition into cases: zero copies if allowed, one copy, and two or more. Returns `None` if that
+/// gains nothing, or if the operand is not a literal or a class, since nested groups would take unbounded work.
 fn forms(part: &Hir) -> Option<Vec<Info>> {
     let HirKind::Repetition(repetition) = part.kind() else { return None };
     let is_plain = matches!(repetition.sub.kind(), HirKind::Literal(_) | HirKind::Class(_));
@@ -126,7 +125,7 @@ impl Info {
         Self { prefix: set.clone(), suffix: set.clone(), exact: Some(set), grams: GramExpr::All }
     }
 
-    /// Describes a part with known beginnings and ends of matches.
+    /// Describes a part of which only the prefixes and suffixes of its matches are known.
     pub fn between(prefix: StringSet, suffix: StringSet) -> Self {
         Self { exact: None, prefix, suffix, grams: GramExpr::All }
     }
@@ -182,7 +181,7 @@ impl Info {
         if let Some(across) = ends.product(&starts) {
             return GramExpr::of_strings(&across);
         }
-        // Fewer slots on one side give smaller sets, whose product may be within the limit.
+        // The product is too large. Shortening one side to a single byte gives fewer strings, which may fit.
         GramExpr::and(
             [(BORDER, 1), (1, BORDER)]
                 .into_iter()
@@ -191,7 +190,7 @@ impl Info {
         )
     }
 
-    /// Describes the alternative of this part and another.
+    /// Describes the alternation of this part and another.
     pub fn or(self, other: Self) -> Self {
         if matches!(self.grams, GramExpr::Nothing) {
             return other;
@@ -217,7 +216,7 @@ impl Info {
         }
     }
 
-    /// Moves the grams of the exact strings to `grams`, and keeps only the beginnings and ends of these strings.
+    /// Moves the grams of the exact strings to `grams`, and keeps only the prefixes and suffixes of these strings.
     fn opened(self) -> Self {
         let Some(exact) = self.exact else { return self };
         Self {

@@ -12,7 +12,7 @@ const MAX_LISTED: usize = 4 * MAX_PRODUCT;
 /// Maximum number of characters in a class whose first and last bytes are examined.
 const MAX_EXAMINED: usize = 4096;
 
-/// Returns the slots of a character in folded text.
+/// Returns the folded bytes of a character.
 fn slots(c: char) -> Vec<u8> {
     let mut buffer = [0; 4];
     fold_char(c).encode_utf8(&mut buffer).bytes().map(fold_byte).collect()
@@ -54,7 +54,7 @@ fn unicode(class: &ClassUnicode) -> Info {
     {
         return Info::exact(set);
     }
-    // Even many characters, such as all of Unicode's digits, begin and end with few different bytes.
+    // Even a large class, such as all Unicode digits, has few distinct first and last bytes.
     match StringSet::new(members()) {
         Some(set) => Info::between(set.starts(1), set.ends(1)),
         None => Info::anything(),

@@ -48,8 +48,8 @@ impl GramExpr {
         }
     }
 
-    /// Sorts conditions by the number of sets that satisfy them, rarest first. `holding` returns the number of sets
-    /// that contain a gram. Returns an upper bound for the whole expression.
+    /// Sorts subexpressions by the estimated number of gram sets that satisfy them, rarest first. `holding` returns the
+    /// number of sets that contain a gram. Returns an upper bound on that number for the whole expression.
     pub(crate) fn rarest_first<E>(
         &mut self,
         holding: &impl Fn(Gram) -> Result<u32, E>,
@@ -130,7 +130,7 @@ impl GramExpr {
         Self::and(shared.into_iter().chain([Self::or(branches)]))
     }
 
-    /// Returns the condition that every text with one of the strings satisfies.
+    /// Returns the condition on the grams of a text that contains at least one of the strings.
     #[must_use]
     pub(super) fn of_strings(strings: &StringSet) -> Self {
         if strings.shortest() < 3 {
@@ -215,7 +215,7 @@ fn conditions(branch: &GramExpr) -> &[GramExpr] {
     }
 }
 
-/// Removes children that another child makes redundant: `a` implies `a OR b` in an AND, and covers `a AND b` in an OR.
+/// Applies the absorption laws: `a AND (b OR a)` and `a OR (b AND a)` both become `a`.
 fn absorb(children: &mut Vec<GramExpr>, parts: fn(&GramExpr) -> &[GramExpr]) {
     let all: HashSet<GramExpr> = children.iter().cloned().collect();
     children.retain(|child| !parts(child).iter().any(|part| all.contains(part)));

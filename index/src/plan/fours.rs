@@ -8,7 +8,7 @@ use crate::fourgram::{folded_row, written_row};
 use crate::trigram::{fold_byte, fold_char};
 
 const MAX_ROWS: usize = 24;
-/// Maximum number of characters in a class that differ only in case.
+/// Maximum number of case variants of one character.
 const MAX_CASES: usize = 4;
 
 /// A folded byte of a pattern, with the original ASCII character if that is certain.
@@ -30,7 +30,7 @@ pub(super) fn rows(syntax: &Hir) -> Vec<u32> {
 
 #[derive(Default)]
 struct Texts {
-    /// The literal text at the end of the parts read so far.
+    /// The run of literal text that is being collected.
     last: Vec<Slot>,
     rows: BTreeSet<u32>,
 }
@@ -93,7 +93,7 @@ fn slots(c: char, is_written: bool) -> impl Iterator<Item = Slot> {
     buffer.into_iter().take(length).map(move |byte| Slot { folded: fold_byte(byte), written })
 }
 
-/// Returns the character of a class whose members differ only in case.
+/// If all members of a class are case variants of one character, returns that character, folded.
 fn one_character(class: &Class) -> Option<char> {
     let Class::Unicode(class) = class else { return None };
     if class.iter().map(|range| range.len()).sum::<usize>() > MAX_CASES {

@@ -1,7 +1,7 @@
 //! Plans a pattern: derives the trigrams that a unit must contain for the pattern to match in it.
 //!
 //! The method is Russ Cox's (<https://swtch.com/~rsc/regexp/regexp4.html>), applied to the folded text of
-//! [`crate::trigram`], so that one plan serves a pattern with and without case.
+//! [`crate::trigram`], so that one plan serves both case-sensitive and case-insensitive searches.
 
 mod analysis;
 mod classes;
@@ -16,7 +16,7 @@ use crate::query::QueryError;
 use crate::query::regex::{needle, syntax};
 use crate::query::tree::Pattern;
 
-/// The properties of a pattern by which a search selects units and reads them.
+/// The properties of a pattern that a search uses to select candidate units and to scan them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
     /// Condition on the grams of a text that contains a match. It does not apply to a text with only a part of the
@@ -34,7 +34,7 @@ pub struct Plan {
     pub min_len: usize,
     /// Length of the longest match in bytes, or `None` if there is no limit.
     pub max_len: Option<usize>,
-    /// The only bytes that match, if there is just one such sequence.
+    /// The only byte string that matches, if there is exactly one.
     pub literal: Option<Vec<u8>>,
 }
 
@@ -42,7 +42,7 @@ pub struct Plan {
 ///
 /// # Errors
 ///
-/// Returns an error if the regular expression is invalid, which [`crate::query::parse`] excludes.
+/// Returns an error if the regular expression is invalid, which cannot happen after [`crate::query::parse`].
 pub fn plan(pattern: &Pattern) -> Result<Plan, QueryError> {
     let syntax = syntax(pattern)?;
     let properties = syntax.properties();

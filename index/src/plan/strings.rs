@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 /// Maximum number of strings in the product of two sets.
 pub(super) const MAX_PRODUCT: usize = 64;
 
-/// Maximum number of strings in a union, which the pattern itself lists as alternatives.
+/// Maximum number of strings in a union. It exceeds [`MAX_PRODUCT`], as a union grows only with the pattern's length.
 pub(super) const MAX_UNION: usize = 256;
 
 /// Maximum total length of the strings in a set, in bytes.
@@ -48,7 +48,7 @@ impl StringSet {
         self.strings.iter().map(Vec::len).sum()
     }
 
-    /// Returns each string followed by each string of the other set, or `None` if these are too many.
+    /// Returns every concatenation of a string of this set and one of `other`, or `None` if there are too many.
     pub fn product(&self, other: &Self) -> Option<Self> {
         let bytes = self
             .bytes()
@@ -62,7 +62,7 @@ impl StringSet {
         Self::new(self.iter().flat_map(|start| other.iter().map(move |end| [start, end].concat())))
     }
 
-    /// Returns the strings of both sets, or `None` if these are too many.
+    /// Returns `None` if the union is too large.
     pub fn union(&self, other: &Self) -> Option<Self> {
         if self.bytes() + other.bytes() > MAX_BYTES {
             return None;
@@ -71,12 +71,12 @@ impl StringSet {
         (strings.len() <= MAX_UNION).then_some(Self { strings })
     }
 
-    /// Returns the first `length` slots of each string, or fewer slots if the set would be too large.
+    /// Returns the first `length` bytes of each string, or fewer bytes if the set would be too large.
     pub fn starts(&self, length: usize) -> Self {
         self.shortened(length, |string, length| &string[..length])
     }
 
-    /// Returns the last `length` slots of each string, or fewer slots if the set would be too large.
+    /// Returns the last `length` bytes of each string, or fewer bytes if the set would be too large.
     pub fn ends(&self, length: usize) -> Self {
         self.shortened(length, |string, length| &string[string.len() - length..])
     }

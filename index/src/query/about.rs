@@ -1,4 +1,4 @@
-//! Determines the kind of documents that a query searches, and checks that its qualifiers apply to them.
+//! Determines the kind of documents that a query searches, and checks that its qualifiers apply to that kind.
 
 use std::ops::Range;
 
@@ -26,7 +26,7 @@ pub enum About {
 }
 
 impl About {
-    /// Returns the kind for a value of `type:` or `is:`, or `None` if the value is for searches of code.
+    /// Parses a value of `type:` or `is:`. Returns `None` for all values but `any` and the kinds of tickets.
     pub(super) fn of_value(value: &str) -> Option<Self> {
         let value = value.to_ascii_lowercase();
         if value == "any" {
@@ -60,7 +60,7 @@ impl About {
         matches!(self, Self::Tickets(kind) if kind.is_account())
     }
 
-    /// Returns the branch that contains all documents of this kind and no others.
+    /// Returns the internal branch under which the index stores documents of this kind; `None` for code and `Any`.
     pub fn branch(self) -> Option<&'static str> {
         match self {
             Self::Code | Self::Any => None,

@@ -10,14 +10,14 @@ use super::interpret::Interpreter;
 use super::lex::{Name, Token};
 use super::qualifiers::Qualifier;
 
-/// The effect that a term or group has on the query.
+/// How a term or group affects the query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
     Filter,
     /// A path term, which is either a filter or the text to search for, depending on the other terms.
     Path,
     Text,
-    /// Applies to the whole query, regardless of its position.
+    /// An option such as `count:`, which applies to the whole query regardless of its position.
     Option,
 }
 
@@ -30,7 +30,7 @@ struct Item {
     position: Range<usize>,
 }
 
-/// Alerts on alternatives that probably were meant to share qualifiers.
+/// Raises an alert if qualifiers on one side of an `OR` were probably meant for both sides.
 pub(super) fn ungrouped(tokens: &[Token], interpreter: &mut Interpreter<'_>) {
     let (options, alternatives) = split(tokens);
     if alternatives.len() < 2 || alternatives.iter().any(Vec::is_empty) {
@@ -177,7 +177,7 @@ fn shared_filters(
     let last = alternatives.len() - 1;
     let is_shared = match filtered.as_slice() {
         [_] => true,
-        // Different qualifiers at both ends of the query.
+        // The query starts and ends with different qualifiers, as in `repo:a/b x OR y lang:go`.
         [0, end] if *end == last => {
             let leading = alternatives[0].iter().take_while(is_filter);
             let trailing = alternatives[last].iter().rev().take_while(is_filter);

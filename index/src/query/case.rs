@@ -14,7 +14,7 @@ enum Setting {
     Auto,
 }
 
-/// Returns the case sensitivity of a scope from its own `case:`, ignoring those in groups inside it.
+/// Returns the case sensitivity that a query or group sets with `case:`. Nested groups are ignored.
 pub(super) fn of_scope(
     raw: &Raw,
     outer: Case,

@@ -1,4 +1,4 @@
-//! Lists the qualifiers that every result of a query must satisfy. Each may be the reason why there are no results.
+//! Lists the qualifiers that every result of a query must satisfy, to help explain why a search found nothing.
 
 use std::ops::Range;
 

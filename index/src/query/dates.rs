@@ -10,13 +10,13 @@ pub struct DateRange {
 }
 
 impl DateRange {
-    /// Returns whether the range contains the second.
+    /// Returns whether the range contains a Unix time.
     #[must_use]
     pub fn contains(&self, second: i64) -> bool {
         self.from.is_none_or(|from| from <= second) && self.to.is_none_or(|to| second < to)
     }
 
-    /// Returns whether the ranges have no second in common.
+    /// Returns whether the ranges do not overlap.
     #[must_use]
     pub fn is_disjoint(&self, other: &Self) -> bool {
         let before =
@@ -102,7 +102,7 @@ fn split_comparison(text: &str) -> (&str, &str) {
     let (comparison, rest) = text.split_at(length);
     match comparison {
         "" | ">" | ">=" | "<" | "<=" => (comparison, rest),
-        // The text is invalid, since no date begins with these characters.
+        // An unknown operator is left in the text, so that parsing it as a date fails.
         _ => ("", text),
     }
 }

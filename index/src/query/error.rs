@@ -9,9 +9,9 @@ use std::ops::Range;
 pub struct QueryError {
     /// Stable identifier of the error, for programs.
     pub code: ErrorCode,
-    /// Explanation of the fault and its remedy, for people.
+    /// Human-readable description of the error and how to fix it.
     pub message: String,
-    /// Byte range of the fault in the query.
+    /// Byte range of the error in the query.
     pub position: Range<usize>,
     /// The whole query, corrected.
     pub rewrite: Option<String>,
@@ -36,7 +36,7 @@ pub enum ErrorCode {
     InvalidValue,
     /// A language does not exist.
     UnknownLanguage,
-    /// The feature is part of the language, but does not apply to what the query searches.
+    /// The feature exists, but does not apply to the kind of documents that the query searches.
     NotSupportedHere,
     /// The term cannot be negated or grouped.
     Misplaced,
@@ -86,7 +86,7 @@ impl QueryError {
 pub struct Alert {
     /// Stable identifier of the alert, for programs.
     pub code: AlertCode,
-    /// Explanation of how the query was read, and how to write the alternative, for people.
+    /// Human-readable explanation of how the query was interpreted, and how to write the alternative.
     pub message: String,
     /// Byte range in the query.
     pub position: Range<usize>,
@@ -101,9 +101,9 @@ pub enum AlertCode {
     LiteralQuery,
     /// An operator in lower case was searched for as text.
     LowercaseOperator,
-    /// An operator of other tools, such as `||`, was searched for as text.
+    /// An operator from another search tool, such as `||`, was searched for as text.
     ForeignOperator,
-    /// Quotes of other tools were searched for as text.
+    /// Quotation marks other than `"` were searched for as text.
     ForeignQuotes,
     /// A text that looks like a regular expression was searched for literally.
     LooksLikeRegex,
@@ -113,7 +113,7 @@ pub enum AlertCode {
     Unsatisfiable,
     /// An option occurs more than once; the last one applies.
     RepeatedOption,
-    /// A repository name begins with a host, which names here usually lack.
+    /// A repository name begins with a host, as in `github.com/owner/name`. Indexed names usually have no host.
     RepositoryHost,
     /// Some qualifiers apply to only one side of an OR.
     UngroupedOr,

@@ -45,7 +45,7 @@ impl Interpreter<'_> {
             Qualifier::License => self.license(term)?,
             Qualifier::Topic => self.topic(term)?,
             Qualifier::Author if self.about != About::Code => {
-                // Facets list authors as `Name <address>`, while this attribute has only the name.
+                // Facets list authors as `Name <address>`, but a ticket stores only the name.
                 let name = text.trim_start_matches('@').split(" <").next().unwrap_or_default();
                 return self.attribute(Attribute::Author, name, term);
             }
@@ -150,7 +150,7 @@ impl Interpreter<'_> {
         Ok(NameMatch::Glob(name.to_owned()))
     }
 
-    /// Alerts on names that begin with a host, as Sourcegraph's do.
+    /// Alerts on repository names that begin with a host, as is usual in Sourcegraph.
     fn warn_of_host(&mut self, name: &str, term: &Term) {
         let start = name.trim_start_matches('^').replace('\\', "");
         let host = ["github.com/", "gitlab.com/", "bitbucket.org/"]

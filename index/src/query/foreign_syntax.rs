@@ -1,8 +1,7 @@
-//! Translates the syntax of other tools that this language treats as text: `'a phrase'`, “curly quotes”, `get*Name`
-//! and `a || b`.
+//! Translates the syntax of other search tools that this query language treats as text: `'a phrase'`, “curly quotes”,
+//! `get*Name` and `a || b`.
 //!
-//! Code contains such texts, too, so the query is searched for as typed first. This translation serves queries without
-//! results.
+//! Such text also occurs in code, so a query is first searched as typed. It is translated only if it has no results.
 
 use super::error::{Alert, AlertCode};
 use super::interpret::quote;
@@ -12,7 +11,7 @@ use super::parse::{find_pattern_type, parse_once, quoted_phrase, words};
 use super::qualifiers;
 use super::rewrite::MAX_STEPS;
 
-/// Opening and closing quotes of other tools.
+/// Pairs of opening and closing quotation marks that other search tools accept.
 const QUOTES: [(&str, &str); 4] = [("'", "'"), ("`", "`"), ("“„‟”", "”“‟"), ("‘‚’", "’‘")];
 
 /// Alternative interpretations of a query that has no results as typed.
@@ -32,7 +31,7 @@ struct Correction {
     message: String,
 }
 
-/// Translates a query from the syntax of other tools. Each step corrects one part.
+/// Translates a query from the syntax of other search tools, one correction at a time.
 #[must_use]
 pub fn meant(input: &str, options: &ParseOptions<'_>) -> Meant {
     let mut meant = Meant::default();
@@ -80,7 +79,7 @@ pub fn meant(input: &str, options: &ParseOptions<'_>) -> Meant {
     meant
 }
 
-/// Returns whether the rewrite of an alert is probably what was meant, given that the query has no results.
+/// Returns whether an alert's rewrite is probably the intended query, given that the original has no results.
 fn is_sure(code: AlertCode, has_or: bool) -> bool {
     match code {
         AlertCode::LowercaseOperator
@@ -102,7 +101,7 @@ fn is_sure(code: AlertCode, has_or: bool) -> bool {
     }
 }
 
-/// Finds the first phrase in quotes of other tools.
+/// Finds the first phrase in one of the [`QUOTES`].
 fn phrase(text: &str) -> Option<Correction> {
     let mut at = 0;
     while let Some(c) = text[at..].chars().next() {
@@ -130,7 +129,7 @@ fn phrase(text: &str) -> Option<Correction> {
     None
 }
 
-/// Returns the length of the text before the first of these marks that ends a word.
+/// Returns the offset of the first character of `marks` that ends a word.
 fn length_to(text: &str, marks: &str) -> Option<usize> {
     let mut characters = text.char_indices().peekable();
     while let Some((at, c)) = characters.next() {

@@ -17,7 +17,7 @@ pub(super) enum Raw {
 }
 
 pub(super) enum Failure {
-    /// The structure is invalid, so the text may be meant literally.
+    /// The syntax is invalid, so the query may be meant as literal text.
     Broken(Broken),
     /// The structure is valid, but exceeds a limit.
     Error(QueryError),
@@ -29,7 +29,7 @@ impl From<Broken> for Failure {
     }
 }
 
-/// Returns the structure of the tokens; for none, an empty `And`.
+/// Builds the tree of operators from the tokens. An empty list gives an empty `And`.
 pub(super) fn group(tokens: &[Token], options: &ParseOptions<'_>) -> Result<Raw, Failure> {
     check_terms(tokens, options.max_terms)?;
     let mut parser = Parser { tokens, at: 0, depth: 0, max_depth: options.max_depth };

@@ -1,4 +1,4 @@
-//! Queries of the history: `type:diff` and `type:commit`, and their qualifiers.
+//! History queries (`type:diff` and `type:commit`) and their qualifiers.
 
 use super::about::About;
 use super::error::{ErrorCode, QueryError};
@@ -10,7 +10,7 @@ use super::past::is_commit_id;
 use super::qualifiers::Qualifier;
 use super::tree::{Case, Node, Scope};
 
-/// Kind of results of a query of the history.
+/// Kind of results of a history query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum HistoryKind {
     /// The lines that one commit changed in one file.
@@ -43,8 +43,8 @@ impl HistoryKind {
     }
 }
 
-/// Returns the kind of results if the query searches the history. [`about`](super::about) is [`About::Code`] then, as
-/// the same repositories are searched.
+/// Returns the kind of results of a history query, and `None` for other queries. For a history query,
+/// [`about`](super::about) returns [`About::Code`], because the same repositories are searched.
 pub fn history_kind(input: &str, options: &ParseOptions<'_>) -> Option<HistoryKind> {
     if !may_be_of_history(input) {
         return None;
@@ -53,15 +53,15 @@ pub fn history_kind(input: &str, options: &ParseOptions<'_>) -> Option<HistoryKi
     HistoryKind::of(&tokens)
 }
 
-/// Returns whether the text may be a query of the history. The lexer needs this before parsing, because words such as
-/// `added:` are qualifiers only in such queries.
+/// Returns whether the text may be a history query. The lexer needs to know before parsing, because words such as
+/// `added:` are qualifiers only in history queries.
 pub(super) fn may_be_of_history(input: &str) -> bool {
     let lower = input.to_ascii_lowercase();
     lower.contains("type:diff") || lower.contains("type:commit")
 }
 
-/// A part of a commit that a pattern searches. [`Scope`] cannot gain a variant without breaking its users, so the tree
-/// stores a field as the container of a [`Scope::Symbol`].
+/// The part of a commit that a pattern searches. Adding a variant to the public [`Scope`] would be a breaking change,
+/// so the tree encodes a field as the container of a [`Scope::Symbol`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Field {
     Added,
@@ -74,7 +74,7 @@ pub(crate) enum Field {
 impl Field {
     const ALL: [Self; 5] =
         [Self::Added, Self::Removed, Self::Message, Self::Author, Self::Committer];
-    /// Begins the container of a field. `sym:` cannot produce it, as its containers have no spaces.
+    /// Marks a symbol container as an encoded field. It cannot collide with `sym:`, whose containers have no spaces.
     const PREFIX: &str = "field ";
 
     pub(crate) fn as_str(self) -> &'static str {
@@ -104,7 +104,7 @@ impl Field {
         matches!(self, Self::Author | Self::Committer)
     }
 
-    /// Returns the kind of results that the field suggests.
+    /// Returns the kind of history query to suggest for this field.
     pub(super) fn kind(self) -> HistoryKind {
         match self {
             Self::Added | Self::Removed => HistoryKind::Diff,
@@ -122,7 +122,7 @@ impl Interpreter<'_> {
     ) -> Result<Node, QueryError> {
         let is_regex = self.regexp && term.value.form == Form::Bare;
         match (self.history, field) {
-            // A commit id in `Scope::Content` would also match the commit that has this id.
+            // `Scope::Content` also matches a commit by its id, so text that looks like an id keeps the field's scope.
             (Some(HistoryKind::Commit), Field::Message) if !is_commit_id(&term.value.text) => {
                 self.pattern(term, is_regex, Scope::Content, case)
             }
@@ -134,7 +134,7 @@ impl Interpreter<'_> {
         }
     }
 
-    /// Returns an error for the first qualifier that does not apply to the history.
+    /// Returns an error for the first qualifier that does not apply to history queries.
     pub(super) fn check_history(&self, tokens: &[Token]) -> Result<(), QueryError> {
         let Some(kind) = self.history else { return Ok(()) };
         for token in tokens {

@@ -15,7 +15,7 @@ use super::qualifiers::{self, Qualifier};
 use super::regex::syntax;
 use super::tree::{Case, Filter, Matcher, Node, Pattern, QueryOptions, Scope};
 
-/// The context for interpreting a query, and the options, filters and alerts that are collected on the way.
+/// The context for interpreting a query. It also collects the query's options, filters and alerts.
 pub(super) struct Interpreter<'a> {
     pub input: &'a str,
     pub options: &'a ParseOptions<'a>,
@@ -28,7 +28,6 @@ pub(super) struct Interpreter<'a> {
     pub alerts: Vec<Alert>,
     /// All filters, each with its position in the query.
     pub filters: Vec<(Filter, Range<usize>)>,
-    /// See [`Query`](super::Query).
     pub unknown_attributes: Vec<(Filter, Alert)>,
 }
 
@@ -247,7 +246,7 @@ impl Interpreter<'_> {
     }
 }
 
-/// Returns whether a NOT before the term changes its value instead of negating the condition.
+/// Returns whether a NOT before the term inverts its value, as in `-fork:yes`, instead of negating a condition.
 fn takes_negation(term: &Term) -> bool {
     matches!(term.name, Name::Known(Qualifier::Archived | Qualifier::Fork | Qualifier::Case))
 }
@@ -259,14 +258,15 @@ pub(super) fn checked(pattern: Pattern) -> Result<Node, QueryError> {
     Ok(Node::Pattern(pattern))
 }
 
-/// Suffixes for constructors, initialisers and closures in stack traces. The enclosing definition is searched instead.
+/// Stack traces append these suffixes for constructors, initialisers and closures. They are stripped, so that the
+/// enclosing definition is found.
 const NAMELESS: [&str; 3] = [".<init>", ".<clinit>", "::{{closure}}"];
 
 /// Splits names such as `Type::method`, `Type.method`, `Type#method`, `Type->method` and `Namespace\Type` at the last
 /// separator.
 fn split_container(text: &str) -> (Option<&str>, &str) {
     let text = NAMELESS.iter().fold(text, |text, end| text.strip_suffix(end).unwrap_or(text));
-    // `operator->` is a name.
+    // Only a separator before a name counts, so `operator->` is not split.
     let is_name = |rest: &str| rest.starts_with(|c: char| c.is_alphabetic() || c == '_');
     let split = ["::", ".", "#", "\\", "->"]
         .iter()
@@ -278,13 +278,13 @@ fn split_container(text: &str) -> (Option<&str>, &str) {
         .max_by_key(|(_, end)| *end);
     match split {
         Some((at, end)) if at > 0 => (Some(&text[..at]), &text[end..]),
-        // PHP and C++ write a leading separator for the root.
+        // In PHP and C++, a leading separator denotes the global namespace.
         Some((0, end)) if text.starts_with(['\\', ':']) => (None, &text[end..]),
         _ => (None, text),
     }
 }
 
-/// Returns the text in quotes, as a term that matches it.
+/// Quotes a text, so that it parses as one literal term.
 pub(super) fn quote(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }

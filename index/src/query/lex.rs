@@ -1,4 +1,4 @@
-//! Splits a query into tokens. A query that violates any rule is [`Broken`] as a whole.
+//! Splits a query into tokens. Any syntax error makes the whole query [`Broken`].
 
 use std::ops::Range;
 
@@ -17,7 +17,7 @@ pub(super) enum PatternType {
     Question,
 }
 
-/// A place at which the structure of the query is invalid.
+/// A syntax error in a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Broken {
     pub position: Range<usize>,
@@ -130,8 +130,8 @@ impl Lexer<'_> {
         self.expect_boundary(self.at)
     }
 
-    /// Returns whether the `-` here is a negation. If bare words are regular expressions, it also negates what looks
-    /// like a command-line option, as in Zoekt.
+    /// Returns whether the `-` at the current position is a negation. If bare words are regular expressions, even the
+    /// dash of `-rf` negates, as in Zoekt.
     fn negates(&self) -> bool {
         let rest = &self.input[self.at..];
         match rest[1..].chars().next() {
@@ -144,7 +144,7 @@ impl Lexer<'_> {
         }
     }
 
-    /// Returns whether the `(` here begins a regular expression, and not a group.
+    /// Returns whether the `(` at the current position begins a regular expression rather than a group.
     fn opens_regex(&self) -> bool {
         self.regexp
             && (self.input[self.at..].starts_with("(?")
@@ -305,7 +305,7 @@ impl Lexer<'_> {
         })
     }
 
-    /// Reads all of a predicate of Sourcegraph, such as `has.file(path:x content:y)`, so that an error can quote it.
+    /// Reads a whole Sourcegraph predicate, such as `has.file(path:x content:y)`, so that an error can quote it.
     fn predicate(&mut self, start: usize) -> Result<Value, Broken> {
         let end = self.input[start..]
             .find('(')
@@ -359,8 +359,8 @@ pub(super) fn is_predicate(value: &str) -> bool {
             || word.starts_with("contains."))
 }
 
-/// Returns the end of a bare word: a space, or the `)` of an open group. The error is the place of a quote or of an
-/// unpaired parenthesis.
+/// Returns the end of a bare word: a space, or the `)` of an open group. If the word contains a quote or an unpaired
+/// parenthesis, the error is that character's offset.
 fn literal_end(input: &str, start: usize, open: usize) -> Result<usize, usize> {
     let mut opened = Vec::new();
     let mut end = input.len();

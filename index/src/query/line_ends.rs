@@ -6,7 +6,7 @@ use regex_syntax::hir::{
     Repetition,
 };
 
-/// Rewrites a sequence so that no class matches the carriage return before a line feed that the next part matches.
+/// Removes `\r` from each character class that directly precedes a `\n` in the sequence.
 pub(super) fn before_line_feeds(parts: Vec<Hir>) -> Vec<Hir> {
     let is_last = |at: usize| parts.get(at + 1).is_some_and(begins_with_line_feed);
     let ends: Vec<bool> = (0..parts.len()).map(is_last).collect();

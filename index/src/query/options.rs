@@ -8,7 +8,7 @@ pub trait LanguageNames {
     fn canonical(&self, name: &str) -> Option<&'static str>;
     /// Returns names similar to an unknown one, the nearest first.
     fn nearest(&self, name: &str) -> Vec<&'static str>;
-    /// Returns whether `lang:` with the first name also finds files in the second language. Both names come from
+    /// Returns whether `lang:name` also finds files in the language `other`. Both names must come from
     /// [`LanguageNames::canonical`].
     fn includes(&self, name: &str, other: &str) -> bool {
         name == other

@@ -61,7 +61,7 @@ pub fn about(input: &str, options: &ParseOptions<'_>) -> About {
     }
 }
 
-/// Parses a query without following its suggested rewrites.
+/// Like [`parse`], but does not check and complete the suggested rewrites, which would parse again.
 pub(super) fn parse_once(input: &str, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
     if input.len() > options.max_length {
         return Err(QueryError::new(
@@ -207,7 +207,7 @@ fn phrase(input: &str) -> Vec<Token> {
             && let Ok(own) = tokens(word, PatternType::Literal)
         {
             found.extend(own.into_iter().map(|token| shifted(token, start)));
-            // Words on either side of a qualifier keep the space that follows the qualifier.
+            // The phrase keeps only the white space after a removed qualifier.
             gap = start + word.len();
             continue;
         }
@@ -244,9 +244,9 @@ pub(super) fn shifted(token: Token, by: usize) -> Token {
     }
 }
 
-/// Returns a query for a text whose structure is invalid.
+/// Builds a query that searches for the whole input literally, for input with a syntax error.
 fn whole_literal(input: &str, broken: &Broken) -> Query {
-    // Programs add this qualifier to either end of any query, which must not change the text.
+    // Clients may add `patterntype:exact` to either end of any query, so it is not part of the literal.
     let is_exact = |word: &str| word.eq_ignore_ascii_case("patterntype:exact");
     let mut text = input.trim();
     if let Some((rest, _)) =
@@ -281,7 +281,7 @@ fn whole_literal(input: &str, broken: &Broken) -> Query {
     }
 }
 
-/// Returns the text in quotes, followed by its qualifiers.
+/// Returns the query with its words as one quoted phrase, followed by its qualifiers.
 pub(super) fn quoted_phrase(input: &str) -> String {
     let parts = phrase(input);
     let mut text = String::new();

@@ -9,13 +9,13 @@ const ID_DIGITS: RangeInclusive<usize> = 7..=64;
 const AT_TIME: &str = "at.time(";
 const DAY_LENGTH: usize = "2026-01-31".len();
 
-/// A commit that need not be indexed.
+/// A commit in a repository's history, which need not be the tip of an indexed branch or tag.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PastRevision {
     /// A branch, tag or commit id, followed by any number of `~N` and `^N`.
     pub start: String,
-    /// If set, the commit is the nearest one along the first parents of `start` that was committed before this second.
+    /// If set, selects the first commit in the first-parent history of `start` that is older than this Unix time.
     pub before: Option<i64>,
 }
 

@@ -33,7 +33,7 @@ pub(super) enum Qualifier {
     Timeout,
     Case,
     PatternType,
-    /// Only in queries of the history.
+    /// Valid only in history queries.
     Field(Field),
 }
 
@@ -106,7 +106,7 @@ const NAMES: [(&str, Qualifier); 38] = [
 
 /// Finds a qualifier by name, ignoring case: Sourcegraph's users write `patternType:`.
 pub(super) fn find(name: &str) -> Option<Qualifier> {
-    // These are not in `NAMES`, because words that resemble them, such as `contexts:`, are frequent in code.
+    // These are not in `NAMES`, so that similar words in code, such as `contexts:`, are not taken for misspellings.
     if name.eq_ignore_ascii_case("set") || name.eq_ignore_ascii_case("context") {
         return Some(Qualifier::Set);
     }

@@ -12,7 +12,7 @@ use super::options::ParseOptions;
 use super::parse::{find_pattern_type, shifted};
 use super::qualifiers::Qualifier;
 
-/// Room that a query must leave for `patterntype:question` and a space, in bytes.
+/// Length of `patterntype:question` and a space. A query must stay within the length limit with these added.
 const QUALIFIER_BYTES: usize = 21;
 /// Maximum depth of parentheses in a group of qualifiers.
 const MAX_DEPTH: usize = 8;

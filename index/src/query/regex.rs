@@ -38,7 +38,7 @@ pub fn escaped(text: &str) -> String {
 ///
 /// # Errors
 ///
-/// Returns [`ErrorCode::InvalidRegex`] if the expression is invalid, which [`super::parse`] excludes, and
+/// Returns [`ErrorCode::InvalidRegex`] if the expression is invalid, which cannot happen after [`super::parse`], and
 /// [`ErrorCode::RegexTooLarge`] if it needs more than [`COMPILED_SIZE_LIMIT`].
 pub fn compile(pattern: &Pattern) -> Result<Regex, QueryError> {
     compile_source(&source(&pattern.matcher), pattern.case, pattern.position.clone())
@@ -54,7 +54,7 @@ pub(super) fn compile_source(
 
 /// Compiles the syntax tree of a pattern; `position` is its place in the query, for errors.
 pub(crate) fn compile_syntax(syntax: &Hir, position: Range<usize>) -> Result<Regex, QueryError> {
-    // Every node of a cluster compiles every query, so automata that take longer to build than they save are off.
+    // Every node of a cluster compiles every query, so engines that take longer to build than they save are disabled.
     let config = Config::new()
         .utf8_empty(false)
         .which_captures(WhichCaptures::Implicit)

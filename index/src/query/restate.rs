@@ -8,13 +8,13 @@ use super::parse::{find_pattern_type, quoted_phrase, read};
 use super::qualifiers::Qualifier;
 use super::regex::escaped;
 
-/// Returns the query with all words joined to one phrase, and its qualifiers.
+/// Returns the query with its words joined into one quoted phrase. Its qualifiers are kept.
 #[must_use]
 pub fn as_phrase(input: &str) -> String {
     quoted_phrase(input)
 }
 
-/// Returns the text in quotes, as a term that matches it.
+/// Quotes a text, so that it parses as one literal term.
 #[must_use]
 pub fn quoted(text: &str) -> String {
     quote(text)
@@ -32,7 +32,7 @@ pub fn in_slashes(source: &str) -> String {
 pub fn with_whole_words(input: &str, options: &ParseOptions<'_>) -> String {
     let Ok(pattern_type) = find_pattern_type(input) else { return input.to_owned() };
     let Ok((tokens, _)) = read(input, pattern_type, options) else {
-        // An invalid query is one phrase.
+        // A query with a syntax error is treated as one phrase.
         let phrase = quoted_phrase(input);
         return if phrase == input { phrase } else { with_whole_words(&phrase, options) };
     };

@@ -1,5 +1,5 @@
-//! Completes the suggested rewrites of alerts and errors. A rewrite is parsed and corrected again until it raises no
-//! further alert of its kind, so that users can paste it.
+//! Completes the suggested rewrites of alerts and errors, so that users can paste them. A rewrite is parsed and
+//! corrected repeatedly, until it raises no further alert of the same kind.
 
 use std::ops::Range;
 
@@ -7,12 +7,12 @@ use super::error::{Alert, AlertCode, QueryError};
 use super::options::ParseOptions;
 use super::parse::{Query, parse_once};
 
-/// Maximum number of steps for which a rewrite is followed.
+/// Maximum number of times that a rewrite is parsed and corrected.
 pub(super) const MAX_STEPS: usize = 8;
-/// Maximum number of alerts whose rewrites are followed. A query with more has other problems.
+/// Maximum number of alerts per query whose rewrites are completed.
 const MAX_ALERTS: usize = 8;
 
-/// Follows the rewrites of a query's alerts, and removes duplicate alerts.
+/// Completes the rewrites of a query's alerts, and removes duplicate alerts.
 pub(super) fn complete_alerts(query: &mut Query, options: &ParseOptions<'_>) {
     let unknown = query.unknown_attributes.iter_mut().map(|(_, alert)| alert);
     for alert in query.alerts.iter_mut().chain(unknown).take(MAX_ALERTS) {
@@ -35,7 +35,7 @@ pub(super) fn complete_alerts(query: &mut Query, options: &ParseOptions<'_>) {
     query.alerts = distinct;
 }
 
-/// Follows the rewrite of an error to a valid query.
+/// Corrects an error's rewrite repeatedly until it is a valid query.
 pub(super) fn complete_error(mut error: QueryError, options: &ParseOptions<'_>) -> QueryError {
     for _ in 0..MAX_STEPS {
         let Some(rewrite) = &error.rewrite else { break };

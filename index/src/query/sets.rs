@@ -1,5 +1,5 @@
 //! Finds and replaces `set:`, which names a set of repositories. Sets are stored outside of the index, so the caller
-//! replaces them with other qualifiers before a search. A set that is not replaced has no repositories.
+//! replaces them with other qualifiers before a search. A `set:` that was not replaced matches nothing.
 
 use std::ops::Range;
 
@@ -64,7 +64,8 @@ pub fn names_repositories(input: &str, options: &ParseOptions<'_>) -> bool {
     })
 }
 
-/// Returns an equivalent query that can be combined with parentheses. Phrases and plain texts are put in quotes.
+/// Returns an equivalent query that is safe to put in parentheses. A query that is searched as one phrase or literal is
+/// quoted.
 #[must_use]
 pub fn with_groups(input: &str, options: &ParseOptions<'_>) -> String {
     let Some(tokens) = tokens_of(input, options) else {

@@ -15,11 +15,11 @@ pub fn simplify(node: Node) -> Node {
     }
 }
 
-/// Differences between AND and OR.
+/// The properties in which AND and OR differ.
 struct Rules {
-    /// The child that has no effect, which is also the value of a node without children.
+    /// The identity element: a child that has no effect, and the value of a node without children.
     neutral: Node,
-    /// Child that decides the result.
+    /// A child that determines the result regardless of the others.
     absorbing: Node,
     rebuild: fn(Vec<Node>) -> Node,
     children: fn(Node) -> Result<Vec<Node>, Node>,
@@ -48,7 +48,7 @@ const OR: Rules = Rules {
 fn combine(children: Vec<Node>, rules: &Rules) -> Node {
     let mut kept: Vec<Node> = Vec::with_capacity(children.len());
     for child in children {
-        // A simplified child has no child of its own kind, so one level is enough.
+        // A simplified child is already flat, so flattening one level is enough.
         let parts = (rules.children)(simplify(child)).unwrap_or_else(|single| vec![single]);
         for part in parts {
             if part == rules.absorbing {

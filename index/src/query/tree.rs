@@ -35,7 +35,7 @@ pub struct Pattern {
     pub case: Case,
     /// The parts of a document to search.
     pub scope: Scope,
-    /// The bytes of the query that contain the pattern. Patterns that differ only here are equal.
+    /// Byte range of the pattern in the query. It is ignored when patterns are compared.
     pub position: Range<usize>,
 }
 
@@ -82,9 +82,9 @@ pub enum Scope {
     Path,
     /// The names of the definitions in the document.
     Symbol {
-        /// The enclosing name, as written before the last `::`, `.`, `#`, `->` or `\`. It must equal the full path of
-        /// the enclosing definitions, package, namespace or module, or the last names of that path, in the pattern's
-        /// case. In a query of the history, it names a part of a commit instead, such as `field added`.
+        /// The qualifying name before the last `::`, `.`, `#`, `->` or `\`. It must equal the symbol's full scope
+        /// (package, namespace or module, then enclosing definitions) or the last names of that scope, with the
+        /// pattern's case sensitivity. In a history query, it names a part of a commit instead, such as `field added`.
         container: Option<String>,
     },
 }
@@ -106,7 +106,7 @@ pub enum Filter {
     Fork(Inclusion),
     /// The document is third-party code, by linguist's rules or `.gitattributes`.
     Vendored,
-    /// A program wrote the document, by linguist's rules or `.gitattributes`.
+    /// The document is generated code, by linguist's rules or `.gitattributes`.
     Generated,
     /// Whether the repository is public.
     Visibility(Visibility),
@@ -120,18 +120,18 @@ pub enum Filter {
     Updated(DateRange),
 }
 
-/// Whether repositories of a kind are searched.
+/// How a search treats forks or archived repositories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Inclusion {
-    /// Such repositories are searched with all others.
+    /// They are searched along with all other repositories.
     Yes,
-    /// Such repositories are left out.
+    /// They are excluded.
     No,
-    /// Only such repositories are searched.
+    /// All other repositories are excluded.
     Only,
 }
 
-/// Whether a repository is public.
+/// Who may read a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Visibility {
     /// Everyone may read it.

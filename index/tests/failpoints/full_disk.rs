@@ -5,7 +5,7 @@ use fail::FailScenario;
 use crate::script::{OPERATIONS, check_files, finish, open, operation, state, states};
 use crate::support::{Memory, all};
 
-/// Lets each operation fail at the first write and at later ones before it succeeds.
+/// Makes each operation fail at `point` after each number of successful writes in `passes`, then lets it succeed.
 fn check_point(point: &str, passes: &[u32]) {
     let states = states();
     let folder = tempfile::tempdir().unwrap();

@@ -13,7 +13,7 @@ use crate::support::{Memory, all, file, files_of, info, options, settle};
 pub const OPERATIONS: usize = 14;
 
 pub fn open(folder: &Path) -> Result<ShardSet, IndexError> {
-    // With this factor, two segments wait for their symbols, and three are merged.
+    // Two segments then stay unmerged, so that symbol extraction runs on them, and a third triggers a merge.
     ShardSet::open(folder, 1, ShardOptions { merge_factor: 3, ..options() })
 }
 
@@ -81,7 +81,7 @@ pub fn operation(set: &ShardSet, source: &Memory, number: usize) -> Result<(), I
     }
 }
 
-/// Sets an author's change as the last one of these files in the first repository.
+/// Records one author's change as the last change of each of these files in the first repository.
 fn set_history(set: &ShardSet, source: &Memory, names: &[&str]) -> Result<(), IndexError> {
     let change = |entry: FileEntry| LastChange {
         path: entry.path,
@@ -149,7 +149,7 @@ pub fn state(set: &ShardSet) -> State {
     State { found, repositories, revisions, changes }
 }
 
-/// Returns the state after each number of operations.
+/// Returns the expected states. Element `n` is the state after `n` operations.
 pub fn states() -> Vec<State> {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()).unwrap(), Memory::default());

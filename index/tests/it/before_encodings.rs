@@ -1,4 +1,4 @@
-//! Tests with an index of the version before encodings, which wrote the shard in `data/before_encodings`.
+//! Tests that read `data/before_encodings`, a shard written by a version without support for encodings.
 
 use std::fs;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! Tests with an index of the version that did not read notebooks and took text with a NUL for binary content. That
-//! version wrote the shard in `data/before_notebooks`.
+//! Tests that read `data/before_notebooks`, a shard written by a version that did not decode notebooks and treated text
+//! with a NUL as binary.
 
 use std::fs;
 use std::path::Path;

@@ -120,7 +120,7 @@ fn merges_and_new_commits_keep_what_is_known() {
         shard.apply(&update, &source, &NoProgress).unwrap();
     }
     assert!(settle(&set).1 > 0, "nothing was merged");
-    // The new commit's changes are unknown, but those of the old one's files are still known.
+    // The new commit has no history yet, but unchanged files keep their last changes from the old commit.
     let response = all(&set, "needle author:ada");
     assert_eq!((paths(&response), response.complete), (vec!["ada.rs".to_owned()], false));
     assert!(shard.history_pending(repository.id));
@@ -201,7 +201,7 @@ fn no_history_leaks() {
     let shard = set.shard_of(repository.id).unwrap();
     shard.remove_repository(repository.id).unwrap();
     assert!(histories(folder.path()).is_empty());
-    // A history that arrives too late is not kept.
+    // A history that arrives after its repository was removed is discarded.
     apply_history(&set, &source, &repository);
     assert!(histories(folder.path()).is_empty());
     assert!(shard.history(repository.id).is_none() && !shard.history_pending(repository.id));

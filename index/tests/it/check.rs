@@ -43,7 +43,7 @@ pub fn check(set: &ShardSet, docs: &[Doc], query: &str, page_size: usize) -> Opt
     let all = SearchRequest { facets: true, context_lines: 2, ..all };
     let every = search(set, &all).unwrap();
     let results: Vec<String> = every.results.iter().map(|found| format!("{found:?}")).collect();
-    // With these limits, all results are written during verification, or some, or none.
+    // These memory limits make the search serialize all, some or none of its results during verification.
     for held_bytes in [usize::MAX, 1_000, 0] {
         assert_eq!(sent(set, &all, held_bytes), results, "{query}: sent, {held_bytes} bytes held");
     }
@@ -109,7 +109,7 @@ fn compare(
     }
 }
 
-/// Returns the number of counted matches. Those in the path only count if there are no others.
+/// Returns the expected match count. Matches in the path count only if the content has none.
 fn matches(found: &Expected) -> usize {
     if found.hits.is_empty() { found.path.len() } else { found.hits.len() }
 }

@@ -442,7 +442,7 @@ fn what_is_left_out_is_listed_with_its_reason() {
     }
     assert_eq!(paths(&all(&set, "repo:a/b content:/./")), ["good"]);
 
-    // Searches only report omitted text.
+    // A search reports only the omitted files that may contain text.
     let response = all(&set, "text");
     assert!(!response.complete && skips(&response, SkipReason::FileNotIndexed));
     let mut reasons = [OmitReason::TooLarge, OmitReason::Missing, OmitReason::Corrupt]

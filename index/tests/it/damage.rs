@@ -1,4 +1,4 @@
-//! Tests that flipped bits, lost files and leftovers cause neither wrong results nor leaks.
+//! Tests that flipped bits, lost files and leftover files cause neither wrong results nor leaks.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -147,7 +147,7 @@ fn a_scrub_finds_what_changed_under_an_open_shard() {
             let damage = damage(&set);
             assert_eq!(damage.len(), 1, "{place}");
             if name == "manifest" {
-                // The manifest is still in memory.
+                // The open shard has its manifest in memory, so no repository is affected yet.
                 assert!(damage[0].repositories.is_empty());
                 drop(set);
                 assert_eq!(all(&open(other.path()), "needle").results.len(), 3, "{place}");

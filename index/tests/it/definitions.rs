@@ -147,7 +147,7 @@ fn definitions_come_first() {
 fn definitions_on_long_lines_are_all_found() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
-    // The line takes several units, so that some names are cut.
+    // The line spans several units, so some names cross a unit boundary.
     let text: String =
         (0..4_000).map(|number| format!("function name{number:05}(){{}};")).collect();
     assert!(text.len() > 80 << 10);

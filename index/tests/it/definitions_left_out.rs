@@ -1,4 +1,4 @@
-//! Tests for files without definitions, which are listed, reported in responses, and tried again.
+//! Tests for files whose definitions were not extracted. They are listed, reported in responses, and retried.
 
 use aeterna_index::search::SkipReason;
 use aeterna_index::{OmitReason, ShardOptions, ShardSet};
@@ -25,7 +25,7 @@ fn files_without_definitions_are_reported_and_tried_again() {
         assert_eq!(skipped[0].reason, SkipReason::FileNotIndexed, "{query}");
         assert!(skipped[0].items[0].starts_with("1: "), "{query}: {skipped:?}");
     }
-    // The file could not be a result of these queries.
+    // The file cannot match these queries, so it is not reported as skipped.
     for query in ["sym:absent", "sym:wanted lang:go", "sym:wanted path:b.rs", "wanted"] {
         assert_eq!(all(&set, query).skipped, [], "{query}");
     }

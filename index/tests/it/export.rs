@@ -185,7 +185,7 @@ fn an_export_that_fails_leaves_nothing() {
     assert!(matches!(shard.export(&taken), Err(IndexError::Io { .. })));
     assert_eq!(files_of(&taken).len(), 1);
 
-    // An export does not need a lost history, which is made again.
+    // An export succeeds without a lost history file, since histories can be rebuilt.
     let in_shard = files_of(&set.folder_of(0));
     let of_kind = |kind: &str| in_shard.keys().find(|name| name.ends_with(kind)).unwrap();
     let into = folder.path().join("export");
@@ -273,7 +273,7 @@ fn a_copy_is_replaced_while_it_is_searched() {
     let second = folder.path().join("second");
     set.shard(0).unwrap().export(&second).unwrap();
 
-    // If the exchange fails, searches continue, but nothing can be written any more.
+    // If replacing the shard fails, it stays searchable but refuses writes.
     let copy_folder = copy.folder_of(0);
     let failing = copy.replace_shard(0, || Err(IndexError::NotHeld { shard: 0 }));
     assert!(matches!(failing, Err(IndexError::NotHeld { .. })));

@@ -20,7 +20,7 @@ use crate::world::World;
 
 const SHARDS: u32 = 6;
 
-/// Keeps the results of a part until they are delivered, in their `Debug` form.
+/// Buffers a part's output: its results in `Debug` form, its pinned cursor, and its pauses.
 #[derive(Default)]
 struct Kept(Mutex<VecDeque<Ranked>>, Mutex<String>, Mutex<VecDeque<(usize, Ending)>>);
 
@@ -52,14 +52,14 @@ pub struct Part {
     pub pinned: String,
     pub ranked: VecDeque<Ranked>,
     pub ending: Option<Ending>,
-    /// Pauses: the number of results before each, and the ending if no more are wanted.
+    /// For each pause, the number of results before it, and the ending to use if the search stops there.
     pauses: VecDeque<(usize, Ending)>,
     delivered: usize,
     pub is_paused: bool,
 }
 
 impl Part {
-    /// Delivers at most `some` results, or what follows them.
+    /// Delivers the part's next message: up to `some` results, a pause, or its ending.
     pub fn deliver(&mut self, gather: &mut Gather, source: usize, some: usize) {
         let until = self.pauses.front().map(|(after, _)| after - self.delivered);
         let some = some.min(self.ranked.len()).min(until.unwrap_or(usize::MAX));
@@ -134,7 +134,7 @@ fn gather(
     let mut gather = Gather::new(&begin, page_of(whole).unwrap());
     let mut taken = Vec::new();
     loop {
-        // Some results arrive before they are waited for.
+        // Deliver some results before the gatherer asks for them.
         if random.once_in(2) {
             let source = random.index(parts.len());
             sources[source].deliver(&mut gather, source, random.index(4));
@@ -212,9 +212,9 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) {
     assert_eq!(summarize(&gathered.response), summarize(&wanted), "{place}");
     assert!(!gathered.more && gathered.response.elapsed == Duration::from_secs(1));
 
-    // Each page costs as much as the first, so there should not be too many.
+    // Each page costs as much as the first, so this minimum size limits the number of pages.
     let least = 1 + results.len() / 8;
-    // Pages of an exhaustive search have a single order, and all report the same.
+    // An exhaustive search has the same order and the same summary on all pages.
     let exhaustive =
         SearchRequest { facets: true, page_size: least + random.index(9), ..request(query) };
     let (paged, responses) = all_pages(set, &parts, &exhaustive, random);
@@ -225,7 +225,7 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) {
         assert_eq!(summarize(response), Summary { alerts, ..summarize(&wanted) }, "{place}");
     }
 
-    // Pages of other searches have each result once.
+    // Other searches may order their pages differently, but return each result exactly once.
     let page_size = least + random.index(9);
     let paged = all_pages(set, &parts, &SearchRequest { page_size, ..request(query) }, random);
     let (mut paged, mut results) = (paged.0, results);
@@ -305,7 +305,7 @@ fn a_part_that_is_not_asked_for_more_looks_no_further() {
     assert!(at_once.pauses.is_empty());
     let in_turn = part(&set, &SearchRequest { first: Some(12), ..asked.clone() });
     let after: Vec<usize> = in_turn.pauses.iter().map(|(after, _)| *after).collect();
-    // The first window has seven results, which is more than half of the number wanted first.
+    // The first window has seven results. That is at least half of the twelve requested, so the search pauses.
     assert_eq!(after, [7, 14, 28, 56, 112], "as many again each time");
     let all = part(&set, &SearchRequest { first: Some(14), ..asked.clone() });
     assert_eq!(all.pauses[0].0, 7, "half of what is wanted suffices");
@@ -444,7 +444,7 @@ fn unserved_shards_make_counts_a_lower_bound() {
     assert!(whole.skipped.iter().all(|s| s.reason == SkipReason::FileNotIndexed));
     assert!(whole.facets.unwrap().exact);
     assert_eq!(whole.counts.documents.relation, Relation::Equal);
-    // The gathering node or the part itself may report it.
+    // Either the gathering node or the part itself can report the unavailable shard.
     for response in [
         missed_by(|gather, _| gather.miss(unavailable())),
         missed_by(|_, ending| ending.summary.skipped.push(unavailable())),
@@ -471,7 +471,7 @@ fn another_answers_in_the_place_of_a_part_that_fails() {
     };
     let mut gather = Gather::new(&[Place::default(); 2], 10);
     whole(&mut gather, 0, of(0));
-    // The part sends a result and fails before that is taken.
+    // The part fails after sending a result that the gatherer has not consumed yet.
     gather.push(1, of(1).ranked.into_iter().take(1).collect());
     assert!(gather.leave_out(1));
     let other = gather.add(Place::default());

@@ -1,4 +1,4 @@
-//! Tests that other nodes can replace a part that fails during a search, whatever was already taken from it.
+//! Tests that other nodes can replace a part that fails during a search, however many of its results were consumed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -40,7 +40,7 @@ impl Source {
         part(set, &SearchRequest { first: Some(self.first), ..asked })
     }
 
-    /// Returns the sources that replace this one: a single one, or several with some of its shards.
+    /// Returns the replacements for this source: one with all its shards, or several that divide them.
     fn instead(&self, random: &mut Random) -> Vec<Self> {
         let parts = match self.cursor {
             Some(_) => vec![self.shards.clone()],
@@ -187,7 +187,7 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) -> usize {
         assert_eq!(summarize(response), Summary { alerts, ..summarize(&wanted) }, "{place}");
     }
     broken += more;
-    // Searches that do not look at everything first have each result once.
+    // Non-exhaustive searches may order their pages differently, but return each result exactly once.
     let plain = SearchRequest { page_size, ..request(query) };
     let (mut paged, responses, more) = all_pages(set, &parts, &plain, random);
     assert!(responses.iter().all(|response| response.complete == wanted.complete), "{place}");
@@ -216,7 +216,7 @@ fn parts_that_break_off_are_searched_by_others() {
     assert!(broken > 300, "parts break off: {broken}");
 }
 
-/// Pages take several windows, which depend on the division of the search.
+/// The pages span several windows, whose boundaries depend on how the search is divided among nodes.
 #[test]
 fn pages_over_many_windows_have_each_result_once_when_parts_break_off() {
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());

@@ -21,7 +21,7 @@ fn indexed(hidden: &str) -> (tempfile::TempDir, ShardSet) {
             files.push(file(path, source.put(text.as_bytes())));
         };
         match number {
-            // Files of tests rank last. There are more than a search ranks against each other.
+            // Test files rank last. There are more of them than a search ranks at once.
             1 => (0..300).for_each(|file| {
                 add(format!("tests/{file}.txt"), format!("haystack {file}\n").repeat(300));
             }),

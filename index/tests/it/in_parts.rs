@@ -58,7 +58,7 @@ fn parts(set: &ShardSet) -> Vec<RepositoryInfo> {
 
 fn with_small(folder: &std::path::Path, source: &Memory) -> ShardSet {
     let set = ShardSet::open(folder, SHARDS, options()).unwrap();
-    // The first one has more documents than each node has of the large one, but fewer than both nodes have together.
+    // `acme/first` has more documents than either node's share of the large repository, but fewer than its total.
     for (number, name, count) in [(1, "acme/first", FILES - 5), (2, "zoo/last", 1)] {
         let files = (0..count).map(|n| file(format!("1/{n}.rs"), source.put(&text(n))));
         let update = replace(&info(number, name), "c0ffee", files.collect());

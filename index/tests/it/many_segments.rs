@@ -11,8 +11,8 @@ use crate::support::{Memory, all, index, info, options, path, request, search, s
 const REPOSITORIES: usize = 24;
 const FILES: usize = 24;
 
-/// Creates one segment for each repository. Its files have 18 KB each and a common word, which the last but one also
-/// defines.
+/// Creates one segment per repository. Every file has 18 KB and the word `common`. One file in the second-to-last
+/// repository defines that word.
 fn many_segments() -> (TempDir, ShardSet) {
     let folder = tempfile::tempdir().unwrap();
     let options = ShardOptions { merge_factor: 1000, ..options() };

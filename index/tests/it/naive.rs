@@ -41,7 +41,7 @@ pub struct Naive {
 pub struct Expected {
     /// Matches in the content, without overlaps.
     pub hits: Vec<(usize, usize)>,
-    /// Number of lines in which they start.
+    /// Number of lines in which a match starts.
     pub lines: u64,
     pub path: Vec<(u32, u32)>,
 }

@@ -1,4 +1,4 @@
-//! Tests that a search finds the same as a scan of every document, whatever was indexed in whichever way.
+//! Tests that a search finds the same results as a scan of every document, for random contents and updates.
 
 use aeterna_index::{NoProgress, ShardSet};
 use aeterna_testkit::Random;

@@ -1,4 +1,4 @@
-//! Tests that a repository only shows contents that it supplied, whatever others in the same segment have.
+//! Tests that a repository shows only contents that it supplied, never those of other repositories in its segment.
 
 use std::fs;
 use std::path::Path;
@@ -126,7 +126,7 @@ fn a_text_is_decoded_as_its_own_repository_says() {
     }
 }
 
-/// A repository in `data/joined_contents`, a shard that the previous version wrote.
+/// A repository in `data/joined_contents`, a shard from a version that shared contents without checking their source.
 struct Joined {
     info: RepositoryInfo,
     commit: &'static str,
@@ -137,7 +137,7 @@ struct Joined {
 const LICENSE: (&str, &str, Option<&str>) =
     ("LICENSE", "ca2b82e8b128afd4e73e30f13d2e09475514def4", Some("Permission is hereby granted\n"));
 const PLAN: &str = "71ed1f6a92141a80bc8246ce356aae8cb15fbaab";
-/// Before a merge, `b/hidden` had this content instead of the other one.
+/// The content that `b/hidden` had in place of [`PLAN`] before a merge.
 const OLDER_PLAN: &str = "1ade799f05eb024b201d5aad8a99bbfaf5f9c893";
 
 fn joined() -> [Joined; 4] {
@@ -218,7 +218,7 @@ fn open_joined(folder: &Path) -> ShardSet {
     open(folder)
 }
 
-/// Compares repositories with their contents, as a node does that has the mirrors.
+/// Tells the shard which indexed contents each repository lacks, as a node does by checking its mirrors.
 fn compare(set: &ShardSet, repositories: &[Joined]) -> Vec<RepositoryId> {
     let shard = &set.shards()[0];
     let lacking = |joined: &Joined| {
@@ -251,7 +251,7 @@ fn what_earlier_merges_joined_is_taken_apart() {
     assert_eq!(set.shards()[0].unchecked(), []);
     assert_eq!(paths(&all(&set, "zorkmid")), ["f.txt"]);
 
-    // Everything else is still found. Responses report missing results until it is indexed again.
+    // Other contents are still found. Responses are marked incomplete until the repository is indexed again.
     let found = all(&set, "hereby");
     assert_eq!(found.results.len(), 4);
     assert!(skips(&found, SkipReason::ShardRestoring));

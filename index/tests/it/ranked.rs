@@ -59,8 +59,8 @@ fn rest(set: &ShardSet, first: &SearchRequest, cursor: Option<String>) -> Vec<St
 
 const DOCUMENTS: usize = 700;
 
-/// Indexes documents of different ranks in both shards. They fill more than a first window if many nodes share a
-/// search.
+/// Indexes documents of different ranks in both shards. There are enough to overflow the first window of a search that
+/// many nodes share.
 fn prepared(folder: &Path) -> ShardSet {
     let (set, source) = (open(folder), Memory::default());
     let mut random = Random::new(7);

@@ -112,7 +112,7 @@ struct HeldReader<'a>(&'a Held, Box<dyn ContentReader + 'a>);
 impl ContentReader for HeldReader<'_> {
     fn read(&mut self, id: &ContentId, limit: u64, into: &mut Vec<u8>) -> Result<(), ReadError> {
         let _ = self.0.read.send(());
-        // Fails when the sender is dropped, and the read continues then, too.
+        // Wait for permission. Dropping the sender also releases the read.
         let _ = self.0.go_on.lock().recv();
         self.1.read(id, limit, into)
     }
@@ -196,7 +196,7 @@ fn another_number_of_shards_is_refused() {
         panic!("{refused:?}");
     };
     assert!(error.to_string().contains(&folder.path().display().to_string()), "{error}");
-    // A damaged number is replaced by the cluster's.
+    // A damaged file with the shard count is rewritten with the cluster's count.
     std::fs::write(folder.path().join("shards"), b"7 damaged").unwrap();
     assert_eq!(none(folder.path()).count(), SHARDS);
     let refused = ShardSet::open_none(folder.path(), 5, options()).map(drop);

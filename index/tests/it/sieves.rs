@@ -18,7 +18,7 @@ fn with(number: usize, more: &str) -> Vec<u8> {
 fn a_sieve_takes_out_what_has_no_match() {
     let mut files: Vec<(String, Vec<u8>)> =
         (0..100).map(|number| (format!("other{number}"), with(number, ""))).collect();
-    // One line that is cut within the match, and a match with a line feed at the end of a unit.
+    // In `cut`, a unit ends within the match. In `lines`, a unit ends at a line feed within the match.
     let cut = format!("{}te_stati{}", "y".repeat(UNIT - 4), "y".repeat(UNIT / 2));
     let lines = format!("{}te_s\ntati\n", "z\n".repeat(UNIT / 2 - 4));
     files.extend([

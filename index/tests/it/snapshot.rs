@@ -1,4 +1,4 @@
-//! Tests that a search sees a single state of the index during updates, and that cursors stay with theirs.
+//! Tests that a search sees a single snapshot of the index during updates, and that a cursor keeps its snapshot.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -42,8 +42,8 @@ pub struct Doc {
     pub branches: BTreeSet<String>,
     /// `None` if the content is omitted.
     pub text: Option<Vec<u8>>,
-    /// For each character, its start in the text and in the file, followed by both ends; `None` if the text is the
-    /// file's bytes.
+    /// Each character's offset in the text and in the file, followed by the lengths of both. `None` if the text equals
+    /// the file's bytes.
     pub places: Option<Vec<(usize, usize)>>,
     pub file: Vec<u8>,
     pub language: Option<Language>,
