@@ -73,7 +73,7 @@ pub(crate) use paging::PageFilter;
 pub use parts::PartLayout;
 pub use policies::{PolicySet, PolicyVersion};
 pub use readers::{Readers, ReadersVersion};
-pub use repositories::{FetchedFacts, IndexedFacts, InsertOutcome, NewRepository};
+pub use repositories::{FetchedFacts, IndexedFacts, InsertOutcome, ListFilter, NewRepository};
 pub use requests::{
     Decision, MAX_PENDING_REQUESTS, NewRequest, RepositoryRequest, RequestFilter, RequestOutcome,
     RequestState, UnknownRequestState,

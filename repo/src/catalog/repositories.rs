@@ -15,7 +15,6 @@ use super::{
     Catalog, CatalogError, JobKind, StageColumns, count_change, count_repositories, in_transaction,
     now, on, read, request_job,
 };
-use crate::manager::ListFilter;
 use crate::repository::{Revision, State};
 use crate::stage::Stage;
 
@@ -36,6 +35,24 @@ pub enum InsertOutcome {
     New(Record),
     SameUrl(Record),
     NameTaken(Record),
+}
+
+#[derive(Clone, Debug)]
+pub struct ListFilter {
+    pub tenant: String,
+    /// Text that the name contains; ASCII case is ignored.
+    pub name: Option<String>,
+    pub state: Option<State>,
+    /// Last name of the previous page.
+    pub after: Option<String>,
+    pub limit: u32,
+}
+
+impl ListFilter {
+    /// Returns the state that repositories of `stage` must have. A stage overrides the filter's state.
+    pub(crate) fn state_in(&self, stage: Option<Stage>) -> Option<State> {
+        stage.map_or(self.state, Stage::matching_state)
+    }
 }
 
 #[derive(Clone, Debug)]

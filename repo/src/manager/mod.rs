@@ -75,14 +75,15 @@ pub use pushes::{PushReader, PushedFiles};
 pub use remote_access::{RemoteAccess, RemoteCall, RemoteObserver};
 pub use scip::CommitFiles;
 pub use types::{
-    AddRepository, Added, FileContent, Health, IdleDays, ListFilter, NotIndexed, PartPlacer, Pause,
-    TreeEntry, TreeKind,
+    AddRepository, Added, FileContent, Health, IdleDays, NotIndexed, PartPlacer, Pause, TreeEntry,
+    TreeKind,
 };
 
 use self::inner::Inner;
 use self::query_cache::QueryCache;
 use crate::ManagerError;
 use crate::blocking;
+pub use crate::catalog::ListFilter;
 use crate::catalog::{Catalog, CatalogError};
 use crate::config::ManagerConfig;
 use crate::repository::State;

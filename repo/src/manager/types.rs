@@ -6,8 +6,7 @@ use aeterna_index::document::OmitReason;
 use serde::Serialize;
 use time::OffsetDateTime;
 
-use crate::stage::Stage;
-use crate::{Repository, State};
+use crate::Repository;
 
 #[derive(Clone, Debug)]
 pub struct AddRepository {
@@ -29,24 +28,6 @@ pub struct Added {
     /// The new repository, or the existing one with the same URL.
     pub repository: Repository,
     pub created: bool,
-}
-
-#[derive(Clone, Debug)]
-pub struct ListFilter {
-    pub tenant: String,
-    /// Text that the name contains; ASCII case is ignored.
-    pub name: Option<String>,
-    pub state: Option<State>,
-    /// Last name of the previous page.
-    pub after: Option<String>,
-    pub limit: u32,
-}
-
-impl ListFilter {
-    /// Returns the state that repositories of `stage` must have. A stage overrides the filter's state.
-    pub(crate) fn state_in(&self, stage: Option<Stage>) -> Option<State> {
-        stage.map_or(self.state, Stage::matching_state)
-    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
