@@ -41,7 +41,7 @@ pub(crate) async fn compare_with_catalog(
     }
     let asked = Instant::now();
     let mut compared = inner.compared.lock().await;
-    // A comparison that began after this call did also answers this call.
+    // Another caller started and finished a comparison while this one waited for the lock.
     if compared.began.is_some_and(|began| began >= asked) {
         return Ok(());
     }
@@ -84,8 +84,8 @@ fn is_searched_copy(inner: &Inner, cluster: &Shards, shard: u32) -> bool {
     cluster.held(shard).is_some_and(is_copy) && inner.index.shard(shard).is_some()
 }
 
-/// Compares a copy with the catalog's changes since the last comparison. `None` compares all
-/// entries, which is necessary after deletions, as these leave no entry.
+/// Compares a copy with the catalog entries that changed after `since`, or with all entries if `since` is `None`. A
+/// deleted row leaves no changed entry, so only a full comparison detects it.
 async fn compare_shard(
     inner: &Inner,
     cluster: &Shards,
@@ -161,8 +161,8 @@ pub(super) async fn show_newer(inner: &Inner, held: &ShardHandle) -> Result<(), 
     show_shard(inner, cluster, held, reconcile::check_outdated).await
 }
 
-/// Shows the repositories of a new copy: those in the catalog, or those in the copy if the catalog
-/// is unavailable.
+/// Makes the repositories of a new copy visible to searches. They are listed from the catalog, or from the copy's index
+/// if the catalog is unavailable. Resets the counters that an earlier copy of the shard left in `compared`.
 pub(super) async fn show_new(inner: &Inner, held: &ShardHandle) -> Result<(), ManagerError> {
     let Some(cluster) = &inner.cluster else { return Ok(()) };
     let known = match changes(inner, cluster).await {

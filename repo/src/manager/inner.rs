@@ -46,7 +46,6 @@ pub(crate) struct Inner {
     pub(crate) pauses: Pauses,
     pub(crate) shutdown: Shutdown,
 
-    /// Wakes the scheduler.
     pub(crate) scheduler: Notify,
     /// Wakes the evaluation of alerts.
     pub(crate) pushed: Notify,
@@ -56,7 +55,7 @@ pub(crate) struct Inner {
     pub(crate) ancestries: Arc<Ancestries>,
     pub(crate) usage: UsageCounters,
     pub(crate) place_parts: OnceLock<Arc<PartPlacer>>,
-    /// Maximum number of indexed commits of a repository. None are read until it is set.
+    /// Maximum number of indexed commits of a repository. No commits are indexed until this is set.
     pub(crate) max_commits: OnceLock<u64>,
 }
 
@@ -65,7 +64,8 @@ pub(crate) struct Inner {
 pub(crate) struct LastComparison {
     /// Start of the last successful comparison.
     pub(crate) began: Option<Instant>,
-    /// Change counters of each shard, as of the last comparison or earlier.
+    /// Change counters of each shard, as of the last comparison or earlier. [`Inner::forget_shard`] leaves the entry:
+    /// it is read only for copies, and `copies::show_new` resets it before a shard becomes a copy again.
     pub(crate) shards: BTreeMap<u32, Changes>,
 }
 
@@ -132,7 +132,7 @@ impl Inner {
         move |id| self.index.number_of(*id) == shard
     }
 
-    /// Hides all repositories of a shard, drops their pending work and closes their channels.
+    /// Hides all repositories of a shard, drops their pending work and closes their watchers' channels.
     pub(crate) fn forget_shard(&self, shard: u32) {
         self.visibility.forget_shard(shard);
         self.backlog.forget_shard(self.in_shard(shard));
