@@ -102,7 +102,7 @@ async fn fill(url: &str) {
     ] {
         sqlx::query(statement).bind(REPOSITORIES).execute(&pool).await.unwrap();
     }
-    // Autovacuum would do this after a while.
+    // Update the planner's statistics without waiting for autovacuum.
     sqlx::query("VACUUM ANALYZE").execute(&pool).await.unwrap();
     pool.close().await;
 }

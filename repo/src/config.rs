@@ -41,7 +41,7 @@ pub struct ManagerConfig {
     /// the index in batches.
     pub batch_entries: usize,
     pub max_events: u32,
-    /// Receives the duration of each indexing, from the end of the fetch until the changes are searchable.
+    /// Receives the duration of each indexing run, from the end of the fetch until the changes are searchable.
     pub indexed: Observer,
     pub history_commits: u64,
     /// Niceness of the threads that fetch, index, merge segments, and read symbols and last changes.

@@ -188,7 +188,7 @@ impl ManagerError {
         }
     }
 
-    /// Whether the catalog does not answer, so that a later attempt may succeed.
+    /// Whether the catalog is unavailable, so that a later attempt may succeed.
     pub fn is_catalog_away(&self) -> bool {
         match self {
             Self::Catalog(error) => error.is_unavailable(),

@@ -11,14 +11,14 @@ pub const DEFAULT_TENANT: &str = "default";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
-    /// Negotiates with the remote and receives objects. Counted in bytes, or in objects once the
-    /// remote has sent their number.
+    /// Negotiating with the remote and receiving objects. Counted in bytes, or in objects once the remote has sent the
+    /// object count.
     Fetching,
-    /// Checks and indexes received objects. Counted in objects.
+    /// Verifying received objects and building the pack index. Counted in objects.
     Resolving,
-    /// Lists the trees of the revisions. Counted in revisions.
+    /// Listing the trees of the revisions. Counted in revisions.
     Listing,
-    /// Reads contents into the index. Counted in contents.
+    /// Reading file contents into the index. Counted in distinct contents.
     Indexing,
 }
 
@@ -147,7 +147,7 @@ pub struct Event {
 #[serde(rename_all = "kebab-case")]
 pub enum EventKind {
     Added,
-    /// A sync or a new indexing was requested.
+    /// A sync or a reindex was requested.
     Queued,
     Fetched,
     Indexed,

@@ -96,7 +96,7 @@ impl Stage {
         self.as_str().parse().ok()
     }
 
-    /// The first state that the catalog writes in this stage; `None` for removed repositories.
+    /// The [`State`] that the catalog stores first for this stage; `None` for removed repositories.
     fn state(self) -> Option<State> {
         Some(match self {
             Self::Requested => State::Requested,
@@ -197,7 +197,7 @@ impl From<State> for Stage {
     }
 }
 
-/// Successors of each state, in the order of [`State::ALL`].
+/// Indexed in the order of [`State::ALL`].
 static NEXT_STATES: LazyLock<[Vec<State>; 9]> = LazyLock::new(|| {
     State::ALL.map(|state| {
         let next = Stage::from(state).next().iter().filter_map(|stage| stage.state());

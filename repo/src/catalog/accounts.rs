@@ -198,7 +198,7 @@ impl Catalog {
         Ok(sources.into_iter().map(source).collect())
     }
 
-    /// Returns the repositories whose issues are searched.
+    /// Returns the repositories whose issues are indexed.
     async fn source_rows(&self) -> Result<Vec<SourceRow>, CatalogError> {
         let rows: Result<Vec<SourceRow>, _> = on!(self, pool => sqlx::query_as(
             "SELECT c.connection_id, c.forge_id, c.name AS forge_name, c.readers, i.repository_id AS issues_id, \

@@ -98,7 +98,7 @@ pub struct UnreadableRecord {
     pub reason: BrokenChain,
 }
 
-/// Records in the order of their numbers, including unreadable ones.
+/// Records in sequence order, including unreadable ones.
 pub type AuditPage = Vec<Result<AuditRecord, UnreadableRecord>>;
 
 struct BrokenRow {
@@ -234,7 +234,7 @@ impl Catalog {
         Ok(records)
     }
 
-    /// Returns the records after the number `after`, oldest first, including unreadable ones.
+    /// Returns the records with a sequence number above `after`, oldest first, including unreadable ones.
     pub async fn audit_page(
         &self,
         tenant: &str,
@@ -267,7 +267,7 @@ impl Catalog {
         Ok(page)
     }
 
-    /// Returns the records after the number `after`, oldest first.
+    /// Returns the records with a sequence number above `after`, oldest first.
     ///
     /// # Errors
     /// [`CatalogError::BrokenAudit`] if one of them is unreadable.
@@ -456,7 +456,7 @@ impl Catalog {
 /// Returns the sequence number and hash of the last record in the expired prefix of `rows`. Each row is a sequence
 /// number, a time and a hash.
 fn newest_expired(rows: Vec<(i64, i64, String)>, before: i64, now: i64) -> Option<(i64, String)> {
-    // A time in the future comes from a wrong clock. Such a record expires with the next record that does.
+    // A record dated in the future was written by a wrong clock. It is deleted once a later record expires.
     let is_wrong = |at: i64| at > now.saturating_add(MAX_CLOCK_SKEW);
     let rows = rows.into_iter().take_while(|(_, at, _)| *at < before || is_wrong(*at));
     let old = rows.filter(|(_, at, _)| *at < before);

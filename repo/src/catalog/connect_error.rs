@@ -1,5 +1,4 @@
-//! The server's reason for refusing a connection. sqlx's pool retries until its timeout, and does
-//! not report the reason.
+//! Finds out why PostgreSQL refuses connections. sqlx's pool retries until its timeout, and does not report the reason.
 
 use std::time::{Duration, Instant};
 

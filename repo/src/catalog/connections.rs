@@ -20,7 +20,7 @@ pub struct NewConnection {
     pub server_path: String,
     /// Selection of repositories, in the caller's format.
     pub filter: String,
-    /// Whether people find only repositories that the forge shows them.
+    /// Whether the forge controls access: users find only the repositories that they can see on the forge.
     pub by_forge: bool,
     pub created_by: String,
 }
@@ -45,7 +45,8 @@ pub struct Connection {
     pub attempts: u32,
     pub last_error: Option<String>,
     pub last_error_code: Option<String>,
-    /// Validity period of the forge's list of readers, in milliseconds.
+    /// Time for which the forge's lists of readers stay valid, in milliseconds. Readers are the users who may find a
+    /// repository.
     pub readers_last: Option<i64>,
     /// Whether `readers_last` has passed. Nobody finds the private repositories until the forge
     /// lists their readers again.
@@ -58,7 +59,7 @@ pub struct ConnectedCounts {
     pub wanted: u64,
     pub added: u64,
     pub failed: u64,
-    /// Added, but cannot be fetched or indexed.
+    /// Repositories that were added, but cannot be fetched or indexed.
     pub broken: u64,
     /// Repositories that the forge describes incompletely.
     pub untold: u64,

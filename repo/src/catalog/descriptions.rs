@@ -8,7 +8,7 @@ use super::{Catalog, CatalogError, JobKind, count_change, in_transaction, now, r
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForgeDescription {
-    /// `owner/name`; not adopted while another repository of the tenant has this name.
+    /// `owner/name`; ignored while another repository of the tenant has this name.
     pub name: String,
     pub url: String,
     /// Equal for all URLs of the same repository.

@@ -1,4 +1,4 @@
-//! Events of repositories: a limited history for users.
+//! The event log of each repository, which keeps only the newest events.
 
 use aeterna_index::RepositoryId;
 
@@ -9,7 +9,7 @@ use crate::repository::{Event, EventKind};
 const MAX_MESSAGE_CHARS: usize = 2_000;
 
 impl Catalog {
-    /// Adds an event, and deletes the oldest ones beyond the limit.
+    /// Adds an event, and deletes the repository's oldest events beyond the limit.
     pub async fn add_event(
         &self,
         id: RepositoryId,

@@ -23,8 +23,8 @@ pub(super) struct ConnectionHealth {
 }
 
 impl ConnectionHealth {
-    /// Returns the answer unchanged. Marks the connection as unusable if the server refuses
-    /// changes, is stopping or has lost the connection (appendix A of PostgreSQL's manual).
+    /// Returns `answer` unchanged. Marks the connection as unusable if the error means that the server is read-only, is
+    /// shutting down or has disconnected (appendix A of PostgreSQL's manual).
     pub(super) fn note<T>(&self, answer: Result<T, Error>) -> Result<T, Error> {
         if let Err(Error::Database(error)) = &answer
             && let Some(code) = error.code()
@@ -48,8 +48,7 @@ pub(super) fn is_read_only(error: &Error) -> bool {
     matches!(error, Error::Database(error) if error.code().as_deref() == Some(READ_ONLY))
 }
 
-/// Returns whether the server accepts changes; a replica or a reader of Amazon Aurora does not.
-/// This takes as long as a ping.
+/// Returns false for a replica or an Amazon Aurora reader. The query is as cheap as a ping.
 pub(super) async fn accepts_writes(connection: &mut PgConnection) -> Result<bool, Error> {
     let answer = connection.fetch_one("SHOW transaction_read_only").await?;
     Ok(answer.try_get::<String, _>(0)? != "on")

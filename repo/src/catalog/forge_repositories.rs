@@ -25,7 +25,7 @@ pub struct ForgeRepository {
     /// In lower case and sorted.
     pub topics: Vec<String>,
     pub description: String,
-    /// Changes with each push.
+    /// Opaque marker that changes with each push.
     pub pushed: String,
     /// Whether the repository exists and passes the connection's filter.
     pub wanted: bool,
@@ -36,7 +36,7 @@ pub struct ForgeRepository {
 }
 
 impl ForgeRepository {
-    /// Returns whether `now` leaves the local repository unchanged, apart from a sync after a push.
+    /// Returns whether `now` equals `self`, ignoring the push marker and the lists of readers.
     pub fn is_described_by(&self, now: &Self) -> bool {
         let Self { pushed, readers, issue_readers, .. } = self.clone();
         *self == Self { pushed, readers, issue_readers, ..now.clone() }
@@ -57,8 +57,8 @@ pub struct TrackedRepository {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForgeProblem {
     pub reason: String,
-    /// Time since which the forge reports the repository as missing, in milliseconds since 1970;
-    /// `None` unless its deletion is in doubt.
+    /// Time at which the forge first reported the repository as missing, in milliseconds since 1970. Set only while the
+    /// deletion is unconfirmed.
     pub missing_since: Option<i64>,
 }
 
@@ -422,7 +422,7 @@ impl Catalog {
         Ok(row.map_err(CatalogError::database("reading a forge's repositories"))?.0 > 0)
     }
 
-    /// Makes every node reload who may find the repositories of a connection.
+    /// Makes every node reload the access lists of a connection's repositories.
     pub(super) async fn readers_changed(&self, connection: Uuid) -> Result<(), CatalogError> {
         let changed = on!(self, pool => sqlx::query(
             "UPDATE codesearch_connections SET readers_version = readers_version + 1 WHERE id = $1",

@@ -43,13 +43,13 @@ pub struct Job {
     /// Incremented by each request, so that a job requested again while running is not deleted when it ends.
     pub request: i64,
     pub attempts: u32,
-    /// Earliest start, in milliseconds since 1970; `None` if the job was given up.
+    /// Earliest start, in milliseconds since 1970; `None` if the job failed and will not be retried.
     pub next_attempt_at: Option<i64>,
 }
 
 impl Job {
-    /// Returns the milliseconds until the job may start, or `None` if it was given up. A delay above `longest` can only
-    /// come from a clock that was ahead, and counts as elapsed.
+    /// Returns the milliseconds until the job may start, or `None` if it will not be retried. A delay above `longest`
+    /// can only come from a clock that was ahead, and counts as elapsed.
     pub fn waits(&self, now: i64, longest: i64) -> Option<i64> {
         let left = self.next_attempt_at?.saturating_sub(now);
         Some(if left > longest { 0 } else { left.max(0) })
@@ -104,7 +104,7 @@ impl Catalog {
         Ok(jobs.into_iter().map(|(_, job)| job).collect())
     }
 
-    /// Returns the planned jobs of all shards, or of some, by due time, each with its source.
+    /// Returns the planned jobs of the given shards, or of all shards, ordered by due time.
     pub(crate) async fn jobs_by_source(
         &self,
         shards: Option<&[u32]>,
@@ -140,7 +140,7 @@ impl Catalog {
         Ok(usize::try_from(jobs).unwrap_or(0))
     }
 
-    /// Returns the job of a repository, even if it was given up.
+    /// Returns the job of a repository, including a failed job that will not be retried.
     pub async fn job(&self, id: RepositoryId) -> Result<Option<Job>, CatalogError> {
         let row: Result<Option<JobRow>, _> = on!(self, pool => sqlx::query_as(
             "SELECT repository_id, kind, request, attempts, next_attempt_at FROM codesearch_jobs \
@@ -183,9 +183,9 @@ impl Catalog {
         Ok(self.quiet_repositories(before).await?.into_iter().map(|one| one.id).collect())
     }
 
-    /// Returns the repositories that have no planned job and have not changed since `before`. A fenced catalog returns
-    /// only those of its shard. A timestamp as far in the future as `before` is in the past comes from a wrong clock,
-    /// and counts as old. Ready repositories whose forge reports pushes are left out.
+    /// Returns the repositories that have no planned job and have not changed since `before`, except for ready
+    /// repositories whose forge reports pushes. A fenced catalog covers only its shard. Timestamps more than `now -
+    /// before` in the future come from a wrong clock, and count as old.
     pub async fn quiet_repositories(
         &self,
         before: i64,

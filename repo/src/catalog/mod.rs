@@ -260,7 +260,7 @@ enum Pool {
     Postgres(Connections),
 }
 
-/// Access to the catalog; clones share the connections.
+/// Clones share the connection pool.
 #[derive(Clone, Debug)]
 pub struct Catalog {
     pool: Pool,
@@ -355,7 +355,7 @@ async fn lock_migrations(path: PathBuf) -> Result<File, CatalogError> {
     let mut name = path.into_os_string();
     name.push(".lock");
     let locked = tokio::task::spawn_blocking(move || {
-        // A user's file may have this name, so its content is kept.
+        // Do not truncate: an unrelated file may already have this name.
         let file = File::options().create(true).append(true).open(name)?;
         file.lock().map(|()| file)
     });
@@ -371,7 +371,7 @@ pub(crate) fn millis(at: OffsetDateTime) -> i64 {
     i64::try_from(at.unix_timestamp_nanos() / 1_000_000).unwrap_or(i64::MAX)
 }
 
-/// Converts milliseconds since 1970 to a time; values outside of the calendar become 1970.
+/// Converts milliseconds since 1970 to a time; out-of-range values become 1970.
 pub(crate) fn time_of(millis: i64) -> OffsetDateTime {
     OffsetDateTime::from_unix_timestamp_nanos(i128::from(millis) * 1_000_000)
         .unwrap_or(OffsetDateTime::UNIX_EPOCH)

@@ -1,4 +1,4 @@
-//! Names and branches that people choose for repositories, and former names.
+//! Changes a repository's name and branches, and looks up repositories by their former names.
 
 use aeterna_index::RepositoryId;
 use uuid::Uuid;
@@ -21,7 +21,7 @@ pub enum UpdateOutcome {
     NameTaken,
 }
 
-/// Records the current name of a repository as a former one, in the transaction that changes it.
+/// Records a repository's current name as a former name. Call this in the transaction that renames the repository.
 macro_rules! record_former_name {
     ($tx:ident, $id:expr, $new:expr) => {
         sqlx::query(

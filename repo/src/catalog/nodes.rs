@@ -95,8 +95,7 @@ impl Catalog {
         written.map_err(CatalogError::database("recording a node"))
     }
 
-    /// Marks a node as dead, unless it has restarted since `generation` or has stopped in an
-    /// orderly way.
+    /// Marks a node as dead, unless it has restarted since `generation` or has shut down cleanly.
     pub async fn write_dead_node(&self, name: &str, generation: u64) -> Result<(), CatalogError> {
         let written: Result<(), _> = on!(self, pool => sqlx::query(
             "UPDATE code_search_indexer_shards SET status = 'dead' \

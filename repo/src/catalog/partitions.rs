@@ -24,8 +24,7 @@ const MAX_NEW_PARTITIONS: usize = 24;
 const LOCK: &str = "SET LOCAL lock_timeout = '5s'; \
      LOCK TABLE codesearch_repositories IN SHARE ROW EXCLUSIVE MODE";
 
-/// Name of a partition and the first day after it, in days since 1970; the default partition has no
-/// end.
+/// Name of a partition and its exclusive end, in days since 1970. The default partition has no end.
 type Partition = (String, Option<i64>);
 
 impl Catalog {

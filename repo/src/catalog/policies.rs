@@ -1,4 +1,4 @@
-//! Versions of the policies, of which the newest is in force.
+//! Versioned access policies. The newest version is in force.
 
 use std::collections::BTreeMap;
 

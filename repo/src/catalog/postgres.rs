@@ -32,12 +32,11 @@ use super::failover::{self, ConnectionHealth};
 use super::{CatalogError, migrations};
 use crate::config::DatabaseUrl;
 
-/// Limit for getting a connection. It is shorter than the deadline of a forwarded request, so that
-/// the caller learns that the database is unavailable.
+/// Shorter than the deadline of a forwarded request, so that the caller learns that the database is unavailable.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Connect timeout for a replica. It is short because the primary can answer instead.
+/// Short, because the primary can answer instead.
 const REPLICA_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// Timeout for pinging a pooled connection. A connection that misses it is replaced.
+/// A pooled connection that does not answer a ping within this time is replaced.
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for each part of an answer. It exceeds the time for which a paused node's transaction can hold locks,
 /// because a statement may have to wait for those locks.
@@ -50,7 +49,7 @@ const MIGRATION_TIMEOUT: Duration = Duration::from_secs(600);
 const BEGIN: &str = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '10s'; \
      SET LOCAL statement_timeout = '15s'";
 
-/// Lets one node at a time change the tables, until its transaction ends.
+/// Serialises schema changes across nodes. The lock is held until the transaction ends.
 const LOCK_TABLES: &str = "SELECT pg_advisory_xact_lock(hashtext('codesearch_migrations'))";
 /// Behind a pooler, the session may hold another node's prepared statements, whose names would collide with sqlx's.
 const FORGET_STATEMENTS: &str = "DEALLOCATE ALL";
@@ -64,7 +63,7 @@ pub(super) struct Connections {
     role: Role,
     session: Session,
     refusal: Arc<ConnectErrorProbe>,
-    /// Whether the server refused changes when it was last asked.
+    /// Whether the server was read-only at the last check.
     is_read_only: Arc<AtomicBool>,
     /// Time at which a connection was last acquired, which proves that the server was reachable.
     taken: Arc<Mutex<Option<Instant>>>,
@@ -130,7 +129,7 @@ impl Connections {
         let pool = PgPoolOptions::new()
             .max_connections(most)
             .acquire_timeout(connect_timeout)
-            // sqlx's test has no deadline; `before_acquire` replaces it.
+            // sqlx's own ping has no timeout, so `before_acquire` pings instead.
             .test_before_acquire(false)
             .after_connect(move |connection, _| {
                 let made = Arc::clone(&made);
@@ -232,7 +231,7 @@ impl Connections {
         Ok(())
     }
 
-    /// Runs statements that change the tables, on one node at a time.
+    /// Runs schema changes, on one node at a time.
     pub(super) async fn change_tables(&self, statements: &'static str) -> Result<(), Error> {
         let mut lease = self.lease().await?;
         let mut work = with_timeout(lease.connection.begin()).await?;
@@ -250,8 +249,8 @@ impl Connections {
         Ok(Lease { connection, session, health: ConnectionHealth::default() })
     }
 
-    /// Takes a connection for changes. During a failover, the address may still lead to the former
-    /// primary, so this tries twice.
+    /// Acquires a writable connection. Tries twice, because during a failover the address may still lead to the former
+    /// primary.
     pub(super) async fn lease_for_changes(&self) -> Result<Lease, Error> {
         let mut lease = self.lease().await?;
         if !self.is_read_only.load(Ordering::Relaxed)

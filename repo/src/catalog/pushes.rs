@@ -15,7 +15,7 @@ use super::{Catalog, CatalogError, Fence, in_transaction, millis, on, time_of};
 /// Maximum number of queued pushes per revision. Further pushes are merged into the newest queued push.
 pub(super) const MAX_QUEUED: i64 = 100;
 
-/// A change of one revision, between two indexings.
+/// A change of one branch or tag between two indexing runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Push {

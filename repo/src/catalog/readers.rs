@@ -16,7 +16,7 @@ use crate::git::{place, without_port};
 pub struct Readers {
     /// Whether any forge controls access.
     pub by_forge: bool,
-    /// Maps each repository of issues to its code repository, whose readers also find the issues.
+    /// Maps each issue repository to its code repository. Readers of the code may also find the issues.
     pub issues: HashMap<RepositoryId, RepositoryId>,
     pub default_branches: HashMap<RepositoryId, String>,
     /// All repositories; empty unless a forge controls access to at least one.
@@ -179,7 +179,8 @@ impl Catalog {
                     let Some(identity) = places.of_host.get(&without_port(&place)) else {
                         continue;
                     };
-                    // Skip public repositories: another forge on the same host may have one with this name.
+                    // Skip public repositories: the restriction may belong to a repository of the same name on another
+                    // port of this host.
                     let public = match &mut public {
                         Some(public) => public,
                         None => public.insert(self.public_repositories().await?),
@@ -216,7 +217,7 @@ impl Catalog {
         Ok(served.map(|(id, ..)| RepositoryId(id)).collect())
     }
 
-    /// Returns a map from each repository of issues to its code repository, and the default branches of the code
+    /// Returns a map from each issue repository to its code repository, and the default branches of the code
     /// repositories.
     async fn issues_and_branches(
         &self,

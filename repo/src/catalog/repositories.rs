@@ -43,7 +43,7 @@ pub struct ListFilter {
     /// Text that the name contains; ASCII case is ignored.
     pub name: Option<String>,
     pub state: Option<State>,
-    /// Last name of the previous page.
+    /// Name of the last repository on the previous page.
     pub after: Option<String>,
     pub limit: u32,
 }
@@ -211,8 +211,7 @@ impl Catalog {
         self.list_in(filter, None).await
     }
 
-    /// Lists the repositories of a stage, or of all stages, by name. A stage replaces the filter's
-    /// state.
+    /// Lists repositories, sorted by name. If `stage` is set, it replaces the filter's state.
     pub async fn list_in(
         &self,
         filter: &ListFilter,
@@ -244,7 +243,7 @@ impl Catalog {
                 sql.push_str(&condition.replace('$', &format!("${place}")));
             }
         }
-        // A reused plan would read all repositories, even for a rare text or state.
+        // With a pattern or state, PostgreSQL's cached generic plan would scan all repositories even if few match.
         let is_planned_once = pattern.is_none() && state.is_none();
         let rows: Result<Vec<RepositoryRow>, _> = read!(self, pool => {
             // Safe: the statement contains numbered placeholders and no text from users.

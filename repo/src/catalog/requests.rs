@@ -1,4 +1,4 @@
-//! Requests for repositories, and the decisions on them.
+//! Users' requests to add a repository, which are approved, rejected or cancelled.
 
 use std::fmt;
 use std::str::FromStr;
@@ -76,7 +76,7 @@ impl Decision {
 #[derive(Clone, Debug)]
 pub struct NewRequest {
     pub tenant: String,
-    /// This type refuses URLs with passwords, so none is stored.
+    /// [`RemoteUrl`] rejects URLs with passwords, so no password is stored.
     pub url: RemoteUrl,
     /// `owner/name`; taken from the URL if `None`.
     pub name: Option<String>,

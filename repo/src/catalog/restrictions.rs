@@ -71,7 +71,7 @@ pub(super) struct Restriction {
 }
 
 impl Restriction {
-    /// Whether `forge` is trusted for the place.
+    /// Whether `forge` may change the restriction of `place`; see the module documentation.
     pub(super) fn is_of(&self, forge: &str, place: &str) -> bool {
         serves(forge, place) || !forge.is_empty() && self.forge == forge
     }
@@ -135,7 +135,7 @@ impl Restrictions {
         self.covers_url(&one.url, &one.name, &one.forge_id)
     }
 
-    /// Like [`Restrictions::covers`], for a URL, name and id.
+    /// Returns whether a repository is restricted, by its URL or by its id on the forge.
     pub fn covers_url(&self, url: &str, name: &str, forge_id: &str) -> bool {
         place_and_identity(url, name, forge_id).is_some_and(|(place, identity)| {
             self.places.contains_key(&place) || self.identities.contains(&identity)

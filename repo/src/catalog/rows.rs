@@ -102,7 +102,7 @@ pub struct Record {
     pub repository: Repository,
     /// Whether the repository was removed and its files are still to be deleted.
     pub removed: bool,
-    /// The other parts in order, if the repository is indexed in several.
+    /// The remaining parts of a split repository, in order.
     pub others: Vec<Repository>,
 }
 

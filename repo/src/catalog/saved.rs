@@ -91,7 +91,7 @@ impl Catalog {
         .await))
     }
 
-    /// Returns the items with one of the names, of all owners and tenants.
+    /// Returns the items that have one of the given names, across all owners and tenants.
     pub async fn saved_items_named(
         &self,
         kind: SavedKind,

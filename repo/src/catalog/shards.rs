@@ -1,5 +1,4 @@
-//! Shards of a cluster: the cluster that uses the catalog, and the epoch under which the
-//! repositories of each shard may be changed.
+//! Records which cluster uses the catalog, and each shard's epoch. Writes under an older epoch are rejected.
 
 use std::collections::BTreeMap;
 
@@ -175,7 +174,7 @@ impl Catalog {
         self.all_with_revisions(rows).await
     }
 
-    /// Returns the counters of each shard; shards that never had an owner are left out.
+    /// Returns the change counters of each shard; shards that never had an owner are left out.
     pub(crate) async fn changes(&self) -> Result<BTreeMap<u32, Changes>, CatalogError> {
         let rows: Result<Vec<(i64, i64, i64)>, _> = on!(self, pool => sqlx::query_as(
             "SELECT shard, changes, deletions FROM codesearch_shard_epochs",

@@ -59,8 +59,7 @@ fn used(searches: i64, reads: i64) -> UsageCounts {
 }
 
 impl Catalog {
-    /// Adds to the counts of a day, which is in days since 1970. Each count belongs to a tenant, or
-    /// to one of its repositories.
+    /// Adds to the counts of `day`, given in days since 1970. Each count belongs to a tenant or to a single repository.
     pub async fn add_usage(
         &self,
         day: i64,
@@ -93,7 +92,7 @@ impl Catalog {
         self.add_usage(today(), &[((NODES.to_owned(), None), UsageCounts::default())]).await?;
         let statement = match &self.pool {
             Pool::Sqlite(_) => "DELETE FROM codesearch_usage WHERE day < $1",
-            // The other partitions are dropped as a whole.
+            // Monthly partitions are dropped whole by `maintain_partitions`.
             Pool::Postgres(_) => "DELETE FROM codesearch_usage_default WHERE day < $1",
         };
         let removed = on!(self, pool => sqlx::query(statement)

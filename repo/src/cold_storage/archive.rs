@@ -56,7 +56,7 @@ impl ColdStorage {
             let file = self.upload_as(key, &local, &ResumeState::default(), &|_| {}).await?;
             #[cfg(feature = "failpoints")]
             ::fail::fail_point!("archive-sent");
-            // The mirror is deleted next, which leaves this as the only copy.
+            // The mirror is deleted next, so the archive will be the only copy.
             if let Some(error) = self.verify_content(&file, &|_| {}).await? {
                 return Err(error);
             }

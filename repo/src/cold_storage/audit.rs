@@ -1,4 +1,4 @@
-//! Audits everything in cold storage.
+//! Checks all shards and mirrors in cold storage for missing and damaged objects.
 
 use futures_util::StreamExt;
 use serde::Serialize;

@@ -47,7 +47,7 @@ mod tests {
         assert_eq!(limited.reserve(500, now), Duration::ZERO);
         assert_eq!(limited.reserve(500, now), Duration::from_millis(500));
         assert_eq!(limited.reserve(1, now), Duration::from_secs(1));
-        // Unused time does not accumulate.
+        // Idle time earns no credit for a later burst.
         assert_eq!(limited.reserve(500, now + Duration::from_secs(60)), Duration::ZERO);
         assert_eq!(Bandwidth::new(None).reserve(u64::MAX, now), Duration::ZERO);
     }

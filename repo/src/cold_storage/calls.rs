@@ -21,7 +21,7 @@ use super::{ColdError, ColdLimits};
 use crate::spans;
 
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(10);
-/// Maximum length of the store's reason, in characters. Some stores answer with a whole page.
+/// Maximum length of an error message from the store, in characters. Some stores answer with a whole page.
 const MAX_REASON_CHARS: usize = 400;
 
 pub(crate) struct Store {
@@ -208,8 +208,8 @@ impl Calls {
         }
     }
 
-    /// Fetches a part of an object that must exist. Parts are served in the order of their calls.
-    /// The fetch runs in a task, so that it continues while its caller is not polled.
+    /// Fetches a byte range of an object that must exist. Callers get concurrency slots in order. The fetch runs in a
+    /// separate task, so that it continues while the caller's future is not polled.
     pub(crate) async fn part(
         self: &Arc<Self>,
         key: &str,
@@ -368,7 +368,7 @@ impl Calls {
     }
 }
 
-/// Removes the files below a folder that end in `#` and a number and are older than `grace`.
+/// Removes the local store's temporary files (`name#123`) that are older than `grace`.
 fn remove_staged(folder: &std::path::Path, grace: Duration) {
     let Ok(entries) = std::fs::read_dir(folder) else { return };
     for entry in entries.flatten() {
@@ -474,8 +474,7 @@ pub(crate) fn unexpected_answer(action: ColdAction, key: &str, fault: &Fault) ->
     ColdError::Unavailable { action, key, reason: reason.to_owned() }
 }
 
-/// Formats the store's reason on one line with limited length. Of an answer in XML, only code and
-/// message are kept.
+/// Formats the store's error on one line with limited length. Keeps only the code and message of an XML response.
 pub(crate) fn reason(error: &object_store::Error) -> String {
     let mut text = error.to_string();
     let tag = |name: &str| {

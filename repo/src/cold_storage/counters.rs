@@ -17,7 +17,7 @@ pub enum ColdAction {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ColdOutcome {
-    /// The store answered, possibly that the object is missing or exists already.
+    /// The store responded; includes "not found" and "already exists".
     Answered,
     /// An attempt failed, and another one followed.
     Retried,

@@ -14,7 +14,7 @@ pub enum ColdError {
         /// Describes the problem and how to fix it.
         reason: String,
     },
-    /// The store did not answer in time, or with an error that may be temporary.
+    /// The call timed out, or failed with an error that may be temporary.
     #[error("cold storage failed {action} {key} ({reason}); it is tried again later")]
     Unavailable { action: &'static str, key: String, reason: String },
     #[error(

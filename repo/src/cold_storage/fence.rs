@@ -128,7 +128,7 @@ impl ColdStorage {
         self.newest_of(shard.into(), &positions).await
     }
 
-    /// Looks at the manifests after position `above`. Returns the highest position and the newest content among them.
+    /// Returns the highest position and the newest content among the manifests after position `above`.
     pub async fn newest_above(
         &self,
         shard: u32,

@@ -30,7 +30,7 @@ impl ColdStorage {
         grace: Duration,
     ) -> Result<CollectedGarbage, ColdError> {
         self.check_fence(fence).await?;
-        // Without content, nothing can have been replaced.
+        // If nothing was uploaded yet, nothing is superseded.
         match &fence.content {
             Some(content) => self.collect(content, fence.epoch, grace).await,
             None => Ok(CollectedGarbage::default()),

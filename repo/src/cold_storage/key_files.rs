@@ -26,7 +26,7 @@ impl<C> std::fmt::Debug for KeyFile<C> {
 }
 
 impl<C: 'static> KeyFile<C> {
-    /// Fails if the file does not contain a valid key at this point.
+    /// Reads the file immediately, and fails unless it contains a valid key.
     fn open(path: PathBuf, read: Read<C>) -> Result<Provider<C>>
     where
         C: Send + Sync,
@@ -76,7 +76,7 @@ pub(super) fn google(
     KeyFile::open(path.into(), Box::new(read)).map(Some)
 }
 
-/// Returns credentials from `AWS_SHARED_CREDENTIALS_FILE`, unless the environment itself has a key.
+/// Returns credentials from `AWS_SHARED_CREDENTIALS_FILE`, unless `AWS_ACCESS_KEY_ID` is set.
 pub(super) fn aws(
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<Option<Provider<AwsCredential>>> {

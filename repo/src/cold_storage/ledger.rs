@@ -14,7 +14,7 @@ pub(crate) struct PendingUpload {
     pub(crate) upload: String,
     pub(crate) bytes: u64,
     pub(crate) part_bytes: u64,
-    /// Ids of the uploaded parts in the store, by number.
+    /// The store's id of each uploaded part, by part number.
     pub(crate) parts: BTreeMap<usize, String>,
     /// Failures since the last uploaded part.
     #[serde(default)]

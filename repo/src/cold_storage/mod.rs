@@ -96,7 +96,7 @@ impl ColdStorage {
         Ok(Self { calls: Arc::new(Calls::new(store, (&prefix, is_shared), limits)?) })
     }
 
-    /// Uses any object store, for tests that make it fail.
+    /// Wraps an existing object store, so that tests can inject faults.
     pub fn over(
         store: Arc<dyn ObjectStore>,
         prefix: &str,

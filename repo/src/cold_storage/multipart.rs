@@ -33,8 +33,8 @@ type PartAnswer =
     Result<Result<object_store::Result<u64>, tokio::time::error::Elapsed>, tokio::task::JoinError>;
 
 impl Calls {
-    /// Uploads a large object in parts, and replaces an existing one as a whole. `part` returns the
-    /// bytes of a part, and `sent` receives the number of uploaded bytes.
+    /// Uploads a large object in parts, replacing any existing object atomically. `part` returns the bytes of a part,
+    /// and `sent` receives the number of uploaded bytes.
     pub(crate) async fn send<F>(
         &self,
         object: ObjectUpload<'_>,
@@ -70,7 +70,7 @@ impl Calls {
         if !ledger.is_persistent() || ledger.get(key).is_none() {
             return false;
         }
-        // Failures during an outage do not count against the upload.
+        // Count the failure only if the store is reachable.
         let asked = tokio::time::timeout(self.limits.call_timeout, self.store.head(path)).await;
         let answers = matches!(asked, Ok(Ok(_) | Err(object_store::Error::NotFound { .. })));
         !answers || ledger.add_failure(key) < MAX_FAILURES

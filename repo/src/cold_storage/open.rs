@@ -119,7 +119,7 @@ fn resumable(shown: String, store: impl ObjectStore + MultipartStore) -> Store {
     Store { shown, objects: store.clone(), multipart: Some(store), folder: None }
 }
 
-/// Whether a key file names a server on this machine, such as one for tests, which may use `http://`.
+/// Whether a key file points to a loopback address, such as a test server's. Such servers may use `http://`.
 fn is_loopback_key(path: &Path) -> Result<bool, ColdError> {
     #[derive(Deserialize)]
     struct Key {

@@ -18,7 +18,7 @@ pub struct Recovery {
     /// Number of the recovery, from 1.
     pub number: u32,
     pub cluster: Uuid,
-    /// Id of the disk that founds the group.
+    /// Raft id of the node that founds the new group.
     pub founder: u64,
     pub founder_name: String,
     #[serde(with = "time::serde::rfc3339")]

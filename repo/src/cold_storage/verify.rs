@@ -29,11 +29,10 @@ pub struct AuditProblem {
     pub is_needed: bool,
 }
 
-/// Objects that nothing needs. The shard's owner removes them after a grace period.
+/// Superseded manifests and unreferenced files. The shard's owner removes them after a grace period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Garbage {
-    /// Number of replaced manifests.
     pub manifests: u64,
     /// Number of files that no manifest names, including those of a running upload.
     pub files: u64,

@@ -114,7 +114,7 @@ mod tests {
 
     use super::*;
 
-    /// Sends a request through a guarded client, as if `proxies` were the operator's.
+    /// Sends a request through a guarded client that is configured with `proxies`.
     fn get(url: &str, proxies: &[&str]) -> (Refused, reqwest::Result<reqwest::blocking::Response>) {
         let refused = Refused::default();
         let proxies: Vec<String> = proxies.iter().map(|proxy| (*proxy).to_owned()).collect();

@@ -1,4 +1,4 @@
-//! Decides whether a commit is in the history of some tips.
+//! Decides whether a commit is reachable from a set of branch or tag tips.
 //!
 //! The walk is lazy: it goes from the newest commits to the oldest, stops when a query is answered, and resumes there
 //! for the next query.
@@ -12,7 +12,7 @@ use super::GitError;
 use super::commit::node;
 use super::tree::Trees;
 
-/// Commits beyond this number count as not in the history.
+/// The walk stops after this many commits; commits that it has not reached count as unreachable.
 pub(crate) const MAX_ANCESTORS: usize = 3_500_000;
 /// Maximum number of new commits that are read in search of the former tips.
 const MAX_NEW_COMMITS: usize = 20_000;
@@ -95,7 +95,7 @@ impl Ancestry {
     fn step(&mut self, trees: &mut Trees<'_, '_>) -> Result<bool, GitError> {
         let next = self.queue.peek().filter(|_| self.seen.len() < MAX_ANCESTORS);
         let Some(&(_, id)) = next else { return Ok(false) };
-        // After an error, the commit must still be queued.
+        // Pop only after the read succeeds, so that a later query retries the commit.
         let read = node(trees, id)?;
         self.queue.pop();
         match read {

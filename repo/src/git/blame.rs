@@ -205,7 +205,7 @@ impl Texts {
         let mut taken = Vec::new();
         let last = line_count(&before).saturating_sub(1);
         lines.retain_mut(|line| {
-            // The last hunk that begins at or before the line.
+            // `next - 1` is the last hunk that begins at or before the line.
             let next = hunks.partition_point(|hunk| hunk.after.start <= line.here);
             let here = match next.checked_sub(1).map(|at| &hunks[at]) {
                 Some(hunk) if line.here < hunk.after.end => {

@@ -100,7 +100,7 @@ impl Git<'_> {
         self.run_into(command, contents.revisions().as_bytes(), into, file.into()).map(drop)
     }
 
-    /// Returns the commits that a reader of the bundle must have.
+    /// Returns the bundle's prerequisites: the commits that a repository must have before it can unbundle.
     fn boundary(
         &self,
         mirror: &Mirror,

@@ -23,7 +23,7 @@ pub(crate) struct Side {
 pub(crate) struct Change {
     pub(crate) old: Option<Side>,
     pub(crate) new: Option<Side>,
-    /// Unchanged share of a renamed file, in percent.
+    /// Similarity of a renamed file to its old version, in percent.
     pub(crate) similarity: Option<u8>,
 }
 

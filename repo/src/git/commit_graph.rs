@@ -1,4 +1,4 @@
-//! Lists the commits that some revisions reach, for the index of commits.
+//! Lists the commits that are reachable from the indexed revisions, for the commit index.
 
 use std::collections::{BinaryHeap, HashMap, HashSet};
 use std::time::Instant;
@@ -19,8 +19,8 @@ pub(crate) struct CommitGraph {
 }
 
 impl CommitGraph {
-    /// Lists up to `limit` commits from the newest on. A commit whose parent the mirror lacks is left
-    /// out, as its changes are unknown.
+    /// Lists up to `limit` commits, newest first. A commit whose parent is missing from the mirror is left out, as its
+    /// changes are unknown.
     pub(crate) fn newest(
         trees: &mut Trees<'_, '_>,
         tips: &[ObjectId],
@@ -49,7 +49,8 @@ impl CommitGraph {
                 if lacks_parent {
                     graph.cut.get_or_insert(HistoryCut::Missing(commit.seconds));
                 }
-                // The other parents of a merge must stay connected, and a merge has no changes anyway.
+                // Keep a merge even if a parent is missing: it connects its other parents, and its changes are not
+                // indexed.
                 if !lacks_parent || parents.len() > 1 {
                     read.remove(&id);
                     graph.push(id, commit);
@@ -123,7 +124,7 @@ fn key(id: &ObjectId, commit: &Node) -> CommitKey {
     CommitKey::new(id.as_bytes(), commit.seconds)
 }
 
-/// Whether a commit is among the first thousand or so that a tip reaches.
+/// Whether a commit is among roughly the newest thousand ancestors of a tip.
 pub(crate) fn is_recent_ancestor(
     trees: &mut Trees<'_, '_>,
     commit: &ObjectId,

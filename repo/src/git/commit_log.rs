@@ -104,7 +104,7 @@ struct Marks {
     commits: HashMap<ObjectId, (Node, u8)>,
     /// Commits whose marks have not been propagated to their parents yet, each with its marks when it was queued.
     queue: BinaryHeap<(i64, ObjectId, u8)>,
-    /// Number of entries of the queue without [`BELOW_COMMON`].
+    /// Number of queued commits that are not marked [`BELOW_COMMON`].
     open: usize,
     is_cut_off: bool,
 }

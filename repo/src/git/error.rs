@@ -58,7 +58,7 @@ pub enum GitError {
         "a revision has more than {limit} files, the limit of one repository; raise it to index this one"
     )]
     TooManyFiles { limit: usize },
-    /// The remote has branches or tags, but none that the globs select.
+    /// The remote has branches or tags, but none matches the globs.
     #[error(
         "no branch or tag of {location} is selected: {detail}; what was indexed before stays. To select \
          others, use `aeterna repo set --branch`"
@@ -76,7 +76,7 @@ pub enum GitError {
     Mirror { path: PathBuf, detail: String },
     #[error("git cannot make or read the bundle {path}: {detail}")]
     Bundle {
-        /// The bundle or its mirror.
+        /// Path of the bundle, or of the mirror that it is made from.
         path: PathBuf,
         detail: String,
     },

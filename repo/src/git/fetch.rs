@@ -219,8 +219,8 @@ fn receive(
 type RequestRefs =
     fn(&Remote<'_>, &Mirror, &[String], &FetchContext<'_>) -> Result<Received, GitError>;
 
-/// Checks that a remote has refs that the globs select. If the default branch does not exist,
-/// requests the branch that replaces it. Returns the refs to index, and notices for users.
+/// Checks that the globs match some of the remote's refs. If HEAD refers to a missing branch, uses a fallback branch
+/// instead. Returns the refs to index, and notices for users.
 fn select(
     remote: &Remote<'_>,
     mirror: &Mirror,

@@ -18,7 +18,7 @@ use super::tree::Trees;
 pub struct FileLog {
     /// Newest first.
     pub commits: Vec<CommitSummary>,
-    /// Commits at which the next page starts; empty after the last one.
+    /// Commits at which the next page starts; empty on the last page.
     pub next: Vec<String>,
     /// Whether the mirror lacks older commits, as in a shallow clone.
     pub is_cut_off: bool,
@@ -52,7 +52,6 @@ impl From<PathLog> for FileLog {
     }
 }
 
-/// A commit and a path in it.
 pub(super) type Position = (ObjectId, Rc<[u8]>);
 
 /// A commit, and the object that it has at the followed path.

@@ -1,9 +1,8 @@
 //! Finds the author and date of each file's last change.
 //!
-//! Commits are read from the newest on, until every file is found. The last change of a file is the
-//! newest commit that has its content at its path while none of its parents does. This equals
-//! `git log -1 -- PATH`, except if several branches introduced the same content, or if clocks ran
-//! backwards.
+//! Commits are read newest first, until every file is found. The last change of a file is the newest commit that has
+//! this content at this path while none of its parents does. This equals `git log -1 -- PATH`, except if several
+//! branches introduced the same content, or if clocks ran backwards.
 
 use std::collections::hash_map::Entry as Slot;
 use std::collections::{BinaryHeap, HashMap};
@@ -77,7 +76,7 @@ impl Eq for Commit {}
 
 struct VisitedCommit {
     tree: ObjectId,
-    /// Whether the commit is one of the known commits or an ancestor of one.
+    /// Whether the commit is in `LastChangesQuery::known`, or is an ancestor of such a commit.
     is_known: bool,
     is_queued: bool,
 }
@@ -145,7 +144,7 @@ struct Walk<'t, 'r, 'a> {
     kept: HashMap<ObjectId, Rc<Entries>>,
     visited: HashMap<ObjectId, VisitedCommit>,
     queue: BinaryHeap<Commit>,
-    /// Number of queued commits that are not known.
+    /// Number of queued commits without `is_known`.
     unknown: u64,
     files: HashMap<Vec<u8>, Vec<ObjectId>>,
     /// Number of wanted files below each folder.

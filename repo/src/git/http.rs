@@ -142,8 +142,8 @@ impl Settings {
     }
 }
 
-/// Returns the value of `http.NAME`, or of the `http.URL.NAME` whose URL matches best. The last of
-/// several equal matches counts.
+/// Returns the value of `http.NAME`, or of the `http.URL.NAME` whose URL matches best. If several match equally well,
+/// the last one wins.
 fn configured(configuration: &File, url: &Url, name: &str) -> Option<BString> {
     let mut best = None;
     for section in configuration.sections_by_name("http").into_iter().flatten() {

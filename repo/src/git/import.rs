@@ -14,7 +14,7 @@ use super::mirror::Mirror;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Document {
     pub branch: &'static str,
-    /// Folder that contains only this document, under any file name.
+    /// The document's own folder. It identifies the document, whose file name may change.
     pub folder: String,
     pub name: String,
     pub text: DocumentText,
@@ -87,7 +87,7 @@ impl Git<'_> {
     }
 }
 
-/// Writes the beginning of a commit. Writing to a string cannot fail.
+/// Writes the header of a `git fast-import` commit. Writing to a string cannot fail.
 fn commit(stream: &mut String, branch: &str, (by, at): (&str, i64), parent: Option<ObjectId>) {
     let name: String = by.chars().filter(|c| !c.is_control() && !matches!(c, '<' | '>')).collect();
     let (name, at) = (name.trim(), at.max(0));

@@ -177,8 +177,8 @@ fn common_unique_lines(input: &InternedInput<&[u8]>) -> Vec<(usize, usize)> {
     let mut common: Vec<(u32, u32)> =
         old.into_iter().zip(new).filter(|(old, new)| is_once(*old) && is_once(*new)).collect();
     common.sort_unstable();
-    // Find the longest increasing subsequence as in patience sorting. `ends` has the smallest end
-    // for each length.
+    // Find the longest increasing subsequence by patience sorting. `ends` holds the smallest last element of a
+    // subsequence of each length.
     let mut ends: Vec<usize> = Vec::new();
     let mut before: Vec<Option<usize>> = Vec::with_capacity(common.len());
     for (number, (_, place)) in common.iter().enumerate() {

@@ -16,7 +16,7 @@ const FAULT_AROUND_BYTES: u64 = 64 << 10;
 /// reading them again costs a page fault, but no disk access.
 const RELEASE_AFTER_BYTES: u64 = 64 << 20;
 
-/// Read-only mapping of a pack, which its clones share.
+/// Read-only memory map of a pack. Clones share the map.
 ///
 /// The file must not be truncated while it is mapped. Only this crate writes to mirrors, and it
 /// replaces or deletes packs but never changes them.
@@ -25,7 +25,7 @@ pub(crate) struct Mapping(Arc<Mapped>);
 
 struct Mapped {
     map: Mmap,
-    /// Approximate number of bytes that were mapped.
+    /// Approximate total of bytes that reads have paged in.
     read: AtomicU64,
     end: AtomicU64,
 }

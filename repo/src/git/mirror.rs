@@ -59,7 +59,7 @@ impl Mirror {
         self.sync_except(&BTreeSet::new())
     }
 
-    /// Syncs new packs to disk. Files in `before` are skipped if they are older than the refs.
+    /// Syncs packs to disk, skipping the files in `before` that are older than `packed-refs`.
     pub(crate) fn sync_except(&self, before: &BTreeSet<PathBuf>) -> Result<(), GitError> {
         let modified = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
         let refs = modified(&self.path.join("packed-refs"));
@@ -162,7 +162,7 @@ impl Mirror {
         Ok(())
     }
 
-    /// Returns the size of all files, in bytes.
+    /// Returns the size on disk, in bytes.
     pub fn size(&self) -> u64 {
         folder_size(&self.path)
     }

@@ -82,7 +82,7 @@ impl ObjectDb {
         for path in indexes {
             match open_pack(path, hash, db.packs.len()) {
                 Ok(pack) => db.packs.push(pack),
-                // The pack was replaced by another one with its objects.
+                // The pack was deleted after its objects moved to a new pack.
                 Err(_) if !path.exists() => {}
                 Err(reason) => db.damaged.push((path.clone(), reason)),
             }

@@ -41,7 +41,7 @@ impl Git<'_> {
         }
         let joined = self.join(mirror, &folder, &packs);
         if joined.is_err() {
-            // The caller reports the first error.
+            // A failed cleanup must not mask the original error.
             let _ = remove_folder(&folder);
         }
         joined
@@ -362,7 +362,7 @@ mod tests {
         }
         assert!(packs.contains(&6_000_000));
         assert!(copied < 12 * 6 * changes, "{copied}");
-        // The packs of a first import are larger.
+        // A first import writes many large packs.
         let mut packs = vec![30_000; 200];
         while join(&mut packs) > 0 {}
         assert!(packs.len() <= MAX_PACKS + 20, "{packs:?}");

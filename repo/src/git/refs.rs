@@ -8,9 +8,9 @@ use gix::hash::ObjectId;
 
 pub(super) const HEADS: &[u8] = b"refs/heads/";
 pub(super) const TAGS: &[u8] = b"refs/tags/";
-/// Name in the index for a HEAD that is on no branch.
+/// Revision name under which a detached HEAD is indexed.
 pub const DETACHED_HEAD: &str = "HEAD";
-/// Ref of a mirror that stores the commit of HEAD, which may be on no branch, or on one that was not fetched.
+/// Ref that stores HEAD's commit in a mirror. HEAD may be detached, or on a branch that was not fetched.
 pub(crate) const HEAD_REF: &str = "refs/aeterna/HEAD";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,8 +32,7 @@ pub struct SelectedRevision {
 }
 
 impl RefSnapshot {
-    /// Returns the name of the default branch without `refs/heads/`; `None` for an empty
-    /// repository, or if HEAD is on no branch.
+    /// Returns the name of the default branch without `refs/heads/`; `None` for an empty repository or a detached HEAD.
     pub fn default_branch(&self) -> Option<String> {
         self.head?;
         let name = self.head_branch.as_ref()?.strip_prefix(HEADS)?;
@@ -148,7 +147,7 @@ impl<'g> Selector<'g> {
         self.wants_one(name, false)
     }
 
-    /// Whether a branch is selected. `HEAD` also matches it if it is the default branch.
+    /// Whether a branch is selected. The glob `HEAD` selects the default branch.
     fn wants_one(&self, name: &BStr, is_default: bool) -> bool {
         self.decide(|glob| is_default && glob == "HEAD" || matches_branch(glob, name))
     }

@@ -31,7 +31,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Refspec that makes the remote list its tags without sending any: the part before `*` is sent as a ref prefix, and no
 /// real tag matches the rest.
 const LIST_TAGS: &str = "+refs/tags/*.aeterna-list-only:refs/tags/*.aeterna-list-only";
-/// Maximum number of tags that a mirror records beside the fetched ones.
+/// Maximum number of unselected tags that a mirror records.
 const MAX_LISTED_TAGS: usize = 10_000;
 
 /// Placeholder URL. gix requires a URL even for an existing connection, but does not use it. The real URL cannot be
@@ -308,7 +308,7 @@ impl Watchdog {
             }
             let stalled = last.1.elapsed() > context.config.stall_timeout;
             let end = context.check(self.counters.bytes()).err().or_else(|| {
-                // Only ssh needs this; http has its own timeout.
+                // Only ssh needs the stall check; the HTTP client has its own read timeout.
                 (stalled && killer.is_some()).then(|| context.stalled())
             });
             if let Some(end) = end {

@@ -65,7 +65,7 @@ struct Search<'s, 'r, 'a> {
 }
 
 impl Search<'_, '_, '_> {
-    /// Returns the deleted and the added files that have no partner yet.
+    /// Returns the deleted files and the added files that are not part of a rename yet.
     fn unpaired(&self, is_wanted: fn(EntryKind) -> bool) -> (Vec<Candidate>, Vec<Candidate>) {
         let (mut deleted, mut added) = (Vec::new(), Vec::new());
         for (at, change) in self.changes.iter().enumerate() {
@@ -144,7 +144,7 @@ impl Search<'_, '_, '_> {
         Ok(is_complete)
     }
 
-    /// Returns the common bytes in percent of the larger content; `None` beyond a limit.
+    /// Returns the common bytes as a percentage of the larger content; `None` if a size or work limit is exceeded.
     fn similarity(&mut self, old: ObjectId, new: ObjectId) -> Result<Option<u8>, GitError> {
         self.load(new)?;
         self.load(old)?;
@@ -158,7 +158,7 @@ impl Search<'_, '_, '_> {
             return Ok(Some(0));
         }
         self.compared += old.len() + new.len();
-        // Only identical contents have 100 percent.
+        // Cap at 99, because 100 is reserved for identical contents.
         let percent = || (common_bytes(old, new) * 100 / larger).min(99) as u8;
         Ok((self.compared <= MAX_COMPARED_PIECES).then(percent))
     }
@@ -182,7 +182,7 @@ fn name(side: &Side) -> &[u8] {
     side.path.rsplit(|byte| *byte == b'/').next().unwrap_or_default()
 }
 
-/// A name that several files have maps to `None`.
+/// Maps file names to files; a name that several files share maps to `None`.
 fn by_unique_name(files: &[Candidate]) -> HashMap<&[u8], Option<&Candidate>> {
     let mut names = HashMap::new();
     for file in files {

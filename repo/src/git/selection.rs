@@ -98,7 +98,7 @@ fn unmatched(glob: &str, refs: &RefSnapshot) -> String {
     format!("no {kind} matches {glob:?}{hint}")
 }
 
-/// Returns the name of a ref as it is given with `--branch`.
+/// Returns a ref's name in the form that `--branch` accepts.
 fn short(name: &BString) -> String {
     let name = match name.strip_prefix(TAGS) {
         Some(tag) => [b"tags/", tag].concat(),

@@ -83,7 +83,7 @@ impl Ssh {
         let (sender, stderr_text) = sync_channel(1);
         std::thread::Builder::new()
             .name("ssh-stderr".to_owned())
-            // The receiver may be gone.
+            // Sending fails only if the receiver was dropped.
             .spawn(move || drop(sender.send(read_stderr(stderr))))
             .map_err(GitError::io("cannot start a thread for", &config.ssh_program))?;
         let connection = Connection::new(

@@ -10,7 +10,7 @@ use super::url::redact;
 /// Parts of an ssh URL. Each is validated, so that `ssh` cannot take it for an option.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SshUrl {
-    /// `None` leaves the choice to `ssh`.
+    /// `None` uses the default user of `ssh`.
     pub user: Option<String>,
     /// Name, address, or a `Host` of `~/.ssh/config`, which is case-sensitive.
     pub host: String,
@@ -83,7 +83,7 @@ impl SshUrl {
         Ok(Self { user, host, port: port.filter(|port| *port != 22), path: path.to_owned() })
     }
 
-    /// Returns the same key for all addresses of a repository, except for `.git` at the end.
+    /// Returns a normalised key that is equal for all ssh addresses of a repository. A trailing `.git` is not removed.
     pub(super) fn key(&self) -> String {
         let authority = Self { host: self.host.to_ascii_lowercase(), ..self.clone() }.authority();
         let path = encode(&self.path);

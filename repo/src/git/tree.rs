@@ -22,8 +22,7 @@ pub struct Listing {
     /// All files, links and submodules. A folder whose tree object cannot be read is listed as a
     /// file with missing or damaged content.
     pub files: Vec<FileEntry>,
-    /// Number of entries with impossible names (empty, or with `/` or NUL), and of folders that are
-    /// nested too deeply.
+    /// Number of entries with invalid names (empty, or with `/` or NUL), and of folders that are nested too deeply.
     pub unusable: u64,
 }
 
@@ -47,7 +46,7 @@ impl Entry {
     }
 }
 
-/// Entries, sorted by name.
+/// Sorted by name.
 pub(super) type Entries = Vec<(Vec<u8>, Entry)>;
 
 pub struct Trees<'r, 'a> {
@@ -136,8 +135,8 @@ impl<'r, 'a> Trees<'r, 'a> {
         Ok(Listing { files, unusable: self.unusable })
     }
 
-    /// Compares two commits. Returns `None` if only a complete listing is correct, because the old
-    /// commit is missing or a `.gitattributes` file has changed.
+    /// Compares two commits. Returns `None` if the caller must list all files instead, because the old commit is
+    /// missing or a `.gitattributes` file has changed.
     pub fn diff(&mut self, old: &oid, new: &oid) -> Result<Option<Difference>, GitError> {
         let Ok(old) = self.tree_of(old) else {
             return Ok(None);
@@ -359,7 +358,7 @@ fn parsed<'t>(tree: &'t [u8], id: &oid) -> Option<Vec<EntryRef<'t>>> {
     TreeRefIter::from_bytes(tree, id.kind()).map(Result::ok).collect()
 }
 
-/// Sorts entries by name, and counts those with impossible names instead of returning them.
+/// Sorts entries by name. Entries with invalid names are dropped and counted in `unusable`.
 fn by_name(all: &[EntryRef<'_>], unusable: &mut u64) -> Entries {
     let mut entries = Entries::with_capacity(all.len());
     for entry in all {

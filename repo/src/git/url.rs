@@ -58,7 +58,7 @@ impl RemoteUrl {
         }
     }
 
-    /// Parses a URL of the catalog.
+    /// Parses a URL that is stored in the catalog.
     ///
     /// Earlier versions wrote the path of `host:path` unencoded into `ssh://host/~/path`, where `%`
     /// therefore stands for itself. [`fmt::Display`] no longer writes such URLs.

@@ -20,7 +20,7 @@ pub(crate) struct Page {
     pub(crate) path: String,
     /// Title, from which forges derive the path.
     pub(crate) title: String,
-    /// Last part of the page's web address.
+    /// Last segment of the page's URL.
     pub(crate) address: String,
     pub(crate) text: String,
     /// Name of the last author; empty if unknown.
@@ -61,7 +61,7 @@ pub(crate) fn read_pages<E: From<GitError>>(
     Ok(())
 }
 
-/// Returns the title of a page and the last part of its address: `Getting-Started.md` is "Getting Started".
+/// Returns a page's title and the last segment of its URL. The title of `Getting-Started.md` is "Getting Started".
 fn title_and_address(path: &str) -> (String, String) {
     let end = path.rfind('.').filter(|dot| !path[*dot..].contains('/')).unwrap_or(path.len());
     let name = String::from_utf8_lossy(&decode(&path[..end])).into_owned();

@@ -17,9 +17,9 @@ pub(crate) enum MirrorWork {
 pub(crate) struct Backlog {
     /// Repositories whose symbols are not searchable yet.
     pub(crate) maintenance: WorkQueue<()>,
-    /// Repositories whose last changes are still to be read.
+    /// Repositories whose files' last changes (author and date) have not been read yet.
     pub(crate) history: WorkQueue<()>,
-    /// Repositories whose index of commits may be behind their code.
+    /// Repositories whose commit index may be behind the indexed revisions.
     pub(crate) commits: WorkQueue<()>,
     /// Holds no items; only wakes the thread that merges segments of commits.
     pub(crate) commit_merges: WorkQueue<()>,

@@ -143,8 +143,7 @@ impl ReadRequest {
         })
     }
 
-    /// Lists at most `limit` commits that changed the path, starting at the revision's commit or at
-    /// those of the cursor.
+    /// Lists at most `limit` commits that changed the path, starting at the cursor, or else at the revision's commit.
     pub(crate) fn log(
         &self,
         follows_renames: bool,

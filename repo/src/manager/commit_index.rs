@@ -23,10 +23,10 @@ use crate::git::{CommitGraph, GitError, Mirror, Trees, read_commit};
 
 /// Idle time after which failed work is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
-/// Time for which a step reads commits even if other repositories wait.
+/// Minimum time for which a step reads commits before it yields to waiting repositories.
 const SHORT_STEP: Duration = Duration::from_millis(250);
 const LONG_STEP: Duration = Duration::from_secs(20);
-/// A step ends with the commit that reaches this size.
+/// A step ends once it has read this many bytes of commits.
 const STEP_BYTES: usize = 32 << 20;
 /// With more new commits than this, all commits are listed again.
 const MAX_PUSHED: usize = 5_000;
@@ -119,7 +119,7 @@ pub(crate) fn merge(inner: &Arc<Inner>, _: &Handle) {
 
 fn handle_failure(inner: &Inner, id: Option<RepositoryId>, error: &ManagerError) {
     match error {
-        // The node stops, or has released the shard.
+        // The node is shutting down, or has released the shard.
         ManagerError::Git(GitError::Cancelled)
         | ManagerError::Index(IndexError::Cancelled | IndexError::Closed { .. }) => {}
         _ if error.is_disk_full() => inner.pauses.begin_disk_full(error.to_string()),
@@ -241,7 +241,7 @@ impl Step<'_> {
         if read == tips || is_shallow(coverage) {
             return Ok(None);
         }
-        // A history at its limit may grow by a tenth before the oldest commits are dropped.
+        // The commit index may exceed its limit by 10% before the oldest commits are dropped.
         let room = (self.limit + self.limit / 10).saturating_sub(coverage.commits);
         let room = MAX_PUSHED.min(room as usize);
         let mut graph = CommitGraph::default();

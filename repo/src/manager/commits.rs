@@ -15,7 +15,7 @@ use crate::git::{
 };
 
 const LOG_DEADLINE: Duration = Duration::from_secs(15);
-/// A page of a diff ends with the file that reaches one of these limits.
+/// A page of a diff ends as soon as one of these limits is reached.
 const PAGE_DEADLINE: Duration = Duration::from_secs(5);
 const PAGE_TEXT_BYTES: usize = 4 << 20;
 const PAGE_LINES: usize = 5_000;
@@ -53,13 +53,13 @@ pub struct ChangedFile {
     pub old: Option<TreeEntry>,
     /// `None` for a deleted file.
     pub new: Option<TreeEntry>,
-    /// Unchanged share of a renamed file, in percent.
+    /// Similarity of a renamed file to its old version, in percent.
     pub similarity: Option<u8>,
     pub patch: Option<Patch>,
 }
 
 impl Operations<'_> {
-    /// Reads the commit of a revision, which is given as for [`Self::file`].
+    /// Reads the commit of a revision. See [`Self::file`] for the syntax of revisions.
     pub async fn commit(
         &self,
         id: RepositoryId,

@@ -56,7 +56,8 @@ fn check_shards(shards: &[Arc<Shard>], mirrors: &Path) {
     });
 }
 
-/// Checks repositories whose mirrors arrived later. Requests a new indexing of those that lack contents.
+/// Checks the repositories that were not checked before serving, and requests a reindex of those whose mirror lacks
+/// indexed contents.
 pub(crate) fn complete(inner: &Inner, runtime: &Handle, shard: &Shard) -> Result<(), ManagerError> {
     let lacking = match check(shard, &inner.config.base_path, &|| inner.stopping()) {
         // The shard was released meanwhile.

@@ -7,7 +7,7 @@ use aeterna_index::TicketKind;
 use crate::ManagerError;
 use crate::git::Document;
 
-/// URL scheme of repositories of documents. Users cannot add such URLs.
+/// URL scheme of repositories that hold documents instead of code. Users cannot add such URLs.
 pub const SCHEME: &str = "documents://";
 
 pub const ISSUE_BRANCHES: [&str; 3] =

@@ -56,11 +56,11 @@ pub(super) async fn fetch(
         return Ok(fetched);
     }
     let tenant = record.repository.tenant.clone();
-    // The first attempt of a new indexing reuses the mirror; later attempts fetch everything again.
+    // The first attempt of a reindex reuses the mirror; retries fetch everything again.
     let from_scratch = kind == JobKind::Reindex && record.repository.attempts > 0;
     let fetch = move || {
         aeterna_index::yield_to_searches(inner.config.background_nice);
-        // Local paths are checked on disk.
+        // Parsing may block, because it checks local paths on disk.
         let url = RemoteUrl::parse_stored(&url, &inner.config.git)?;
         let home = inner.mirror_path(id);
         let temporary = inner.config.base_path.join(format!("tmp-{id}"));

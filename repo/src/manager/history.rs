@@ -1,4 +1,4 @@
-//! Background thread that reads the authors and dates of last changes.
+//! Background thread that reads the author and date of each file's last change.
 //!
 //! A repository's text becomes searchable without waiting for this thread, because reading a long history takes
 //! minutes. The thread also joins the packs of document mirrors, which gain a pack with each change.
@@ -100,7 +100,7 @@ impl HistoryReader<'_> {
             }
             return Ok(None);
         }
-        // Start anew if too many entries belong to files that are gone.
+        // Rebuild the history if too many entries belong to deleted files.
         let most = shard.documents(self.id).saturating_mul(2).saturating_add(SPARE_ENTRIES);
         let is_kept = |before: &Arc<History>| before.len() as u64 <= most && !before.is_misread();
         let before = known.filter(is_kept);
@@ -249,7 +249,8 @@ fn is_unknown(history: &History, (path, id): &File) -> bool {
     content.is_none_or(|content| history.of(path, &content).is_none())
 }
 
-/// Adds results to an update. Returns the files without a result, and the possible reasons.
+/// Adds the found changes to `update`. Returns the files whose last change was not found, and the gaps in the walk that
+/// may explain why.
 fn add(update: &mut HistoryUpdate, found: LastChanges) -> (Vec<File>, HistoryGaps) {
     let first = update.authors.len() as u32;
     let unreadable = found.unreadable.iter().map(ToString::to_string);

@@ -123,8 +123,8 @@ impl Indexer<'_> {
                 Err(error) => return Err(error.into()),
             }
         }
-        // If no revision can be read, fail and keep the indexed contents. For further parts,
-        // [`IndexTarget::check`] reports the reason.
+        // If no revision can be read, fail and keep the indexed contents. For parts other than the first,
+        // `IndexTarget::check` reports the failure.
         if let (Some(error), IndexTarget::Whole { .. }) = (first_error, self.wanted)
             && unreadable.len() == selected.len()
         {
@@ -251,8 +251,8 @@ impl Indexer<'_> {
     }
 }
 
-/// Changes that are applied together. The size is limited, as complete listings of many branches
-/// need much memory.
+/// Changes that are applied to the index together. The size is limited, as listing all files of many branches needs
+/// much memory.
 struct Batch<'a> {
     indexing: &'a Indexer<'a>,
     /// Files of other parts are left out.

@@ -77,13 +77,13 @@ async fn index(
 ) -> Result<(), ManagerError> {
     let id = job.repository;
     let Some(mut record) = inner.catalog.record(id).await? else { return Ok(()) };
-    // The repository is still hidden if the catalog's answer to its insertion was lost.
+    // If the response to the catalog insert was lost, the repository exists but was never made visible.
     if !record.removed && inner.visibility.show_new(&record) {
-        // Read the record again: a concurrent removal either appears in it, or hides the repository later.
+        // Reload the record, so that a concurrent removal is either seen here or hides the repository afterwards.
         let Some(now) = inner.catalog.record(id).await? else { return Ok(()) };
         record = now;
     }
-    // Read before the fetch, so that the fetch gets every commit that the first part has.
+    // Read the target commits before fetching, so that the fetch includes every commit that the first part indexed.
     let wanted = IndexTarget::of(&inner.catalog, &record).await?;
     let Some(wanted) = wanted.filter(|_| !record.removed) else {
         inner.visibility.hide(&record.repository.tenant, id);
@@ -122,7 +122,7 @@ async fn index(
     record_fetch(inner, id, &fetched).await?;
     index_fetched(inner, (job, &wanted), &fetched, cancel).await?;
     inner.visibility.clear_outdated(id);
-    // Files that a local source has replaced by repacking were kept for the comparison with the old commits.
+    // Packs that a local source has since repacked were kept to diff against the old commits. They can go now.
     if let Err(error) = blocking::run("prune", move || Ok(fetched.prune()?)).await {
         tracing::warn!(repository = %id, %error, "cannot remove old packs of a mirror");
     }
@@ -153,7 +153,7 @@ async fn index_mirror(
     .await?;
     let Some(fetched) = fetched else { return Ok(()) };
     inner.event(id, EventKind::Recovered, message).await;
-    // No real request has this number, so finishing this step leaves the real job due.
+    // No stored job has request number -1, so finishing this step does not complete the stored job.
     let job = Job {
         repository: id,
         kind: JobKind::Reindex,
@@ -278,7 +278,7 @@ fn summary(outcome: &indexing::Outcome) -> String {
 }
 
 async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError> {
-    // The repository is still visible if the catalog's answer to its removal was lost.
+    // If the catalog's response to the removal was lost, the repository was never hidden.
     if let Some(record) = inner.catalog.record(id).await? {
         inner.visibility.hide(&record.repository.tenant, id);
     }
@@ -354,7 +354,7 @@ async fn record_failure(
         // The repository stays searchable until it is in cold storage.
         (_, Some(ArchivePhase::Archiving)) if next.is_some() => {}
         (_, Some(ArchivePhase::Archiving)) => {
-            // Without the pin, archiving would soon start again.
+            // Pin the repository, or it would soon be archived again for being idle.
             catalog.pin(id, true).await?;
             catalog.request_restore(id, None, &format!("it cannot be archived: {message}")).await?;
         }

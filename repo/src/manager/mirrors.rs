@@ -31,7 +31,7 @@ const MAX_INCREMENTS: usize = 50;
 const SMALL_INCREMENTS: u64 = 1 << 20;
 const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_DELAY: Duration = Duration::from_secs(60);
-/// Files of a mirror beside its objects. Only shallow mirrors have the last one.
+/// A mirror's files other than objects. `shallow` exists only in shallow mirrors.
 const METADATA_FILES: [&str; 4] = ["packed-refs", "HEAD", "config", "shallow"];
 /// File with object ids. The bundles hold these objects and everything that they refer to.
 const TIPS_FILE: &str = "tips";
@@ -148,7 +148,7 @@ impl MirrorBackup<'_> {
         work(&Git { program: &config.git_program, timeout: config.bundle_timeout, stop: &stop })
     }
 
-    /// Waits for cold storage; fails with [`GitError::Cancelled`] if the work is to stop.
+    /// Blocks on a call to cold storage. Fails with [`GitError::Cancelled`] if the work is cancelled first.
     pub(super) fn wait<T>(
         &self,
         work: impl Future<Output = Result<T, ColdError>>,
@@ -331,7 +331,7 @@ impl MirrorBackup<'_> {
     }
 
     fn stored_files(&self) -> Result<Option<BTreeMap<String, ColdFile>>, ManagerError> {
-        // Further parts use the mirror of the first part.
+        // The other parts of a split repository restore the first part's mirror.
         let record = self.runtime.block_on(self.inner.catalog.record(self.id))?;
         let part = record.and_then(|record| record.repository.part);
         let id = part.map_or(self.id, |part| part.whole);

@@ -1,7 +1,7 @@
-//! Manages the repositories of a node: the catalog, the mirrors, the index, and the jobs between them.
+//! Manages the repositories of a node: jobs fetch them into mirrors, index them, and record the result in the catalog.
 //!
-//! A job is a row of the catalog from its request until it is done, so a restart continues it. Long
-//! work runs on separate threads, see `blocking`.
+//! A job is stored in the catalog until it is done, so it resumes after a restart. Long work runs on separate threads,
+//! see `blocking`.
 
 mod archive_requests;
 mod archiving;

@@ -72,8 +72,8 @@ impl<'a> Operations<'a> {
         self.add_as(id, add).await
     }
 
-    /// Like [`Self::add`], with the id for a new repository. In a cluster the id determines
-    /// the shard, and thus the node to ask.
+    /// Like [`Self::add`], but the caller chooses the new repository's id. In a cluster the id determines the shard,
+    /// and thus the node that must handle the call.
     ///
     /// # Errors
     /// Fails with `shard-not-held` if another node holds the shard.
@@ -181,7 +181,7 @@ impl<'a> Operations<'a> {
     }
 
     pub(super) async fn parse_url(&self, url: &str) -> Result<RemoteUrl, ManagerError> {
-        // Local paths are checked on disk.
+        // Parsing may block, because it checks local paths on disk.
         let (url, config) = (url.to_owned(), self.manager.inner.config.git.clone());
         blocking::run("parse-url", move || Ok(RemoteUrl::parse(&url, &config)?)).await
     }
@@ -190,8 +190,7 @@ impl<'a> Operations<'a> {
         self.list_in(filter, None).await
     }
 
-    /// Lists the repositories in a stage, by name; `None` lists all stages. A stage overrides the
-    /// filter's state.
+    /// Lists repositories, sorted by name. If `stage` is set, it replaces the filter's state.
     pub async fn list_in(
         &self,
         mut filter: ListFilter,
@@ -208,7 +207,7 @@ impl<'a> Operations<'a> {
             let inner = &self.manager.inner;
             let queued = inner.queue_positions(&records).await?;
             let all = records.into_iter().map(|record| inner.complete(record, &queued));
-            // A repository in several parts may have another state than its first part.
+            // A split repository's combined state may differ from that of its first part.
             found.extend(all.filter(|one| wanted_state.is_none_or(|state| one.state == state)));
             if is_last || found.len() >= wanted {
                 found.truncate(wanted);
@@ -290,7 +289,7 @@ impl<'a> Operations<'a> {
         self.request(id, JobKind::Sync, "a sync was asked for").await
     }
 
-    /// Requests a fetch and a complete new indexing. The old contents stay searchable until it is done.
+    /// Requests a fetch and a full reindex. The old contents stay searchable until the reindex is done.
     pub async fn reindex(&self, id: RepositoryId) -> Result<(), ManagerError> {
         self.request(id, JobKind::Reindex, "a new indexing was asked for").await
     }
@@ -395,8 +394,8 @@ impl<'a> Operations<'a> {
         .await
     }
 
-    /// Lists changes whose lines are not in the index of the history, newest first, starting after
-    /// the position `after`.
+    /// Lists file changes whose diffs are missing from the commit index, newest first, starting after the position
+    /// `after`.
     pub async fn changes_not_indexed(
         &self,
         id: RepositoryId,

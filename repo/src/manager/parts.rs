@@ -1,9 +1,8 @@
 //! Splits repositories that are too large for one shard into parts.
 //!
-//! The first part is in the repository's own shard. Its job determines the number of parts, and
-//! records the indexed commits together with jobs for the other parts. Each further part is a
-//! repository in another shard, with a separate mirror and jobs, and indexes its files of the same
-//! commits.
+//! The first part is in the repository's own shard. Its job determines the number of parts, and records the indexed
+//! commits together with jobs for the other parts, called *further parts*. Each further part is a repository in another
+//! shard, with its own mirror and jobs, and indexes its share of the files at the same commits.
 
 use std::collections::{BTreeMap, HashSet};
 use std::fs;
@@ -54,7 +53,8 @@ impl IndexTarget {
         Ok(whole.map(|whole| Self::Further { part, revisions: whole.repository.revisions }))
     }
 
-    /// Returns the revisions of a further part; `None` if the branches of the mirror determine them.
+    /// Returns the revisions that a further part must index; `None` for the first part, which selects them from its
+    /// mirror.
     pub(crate) fn selected(&self) -> Option<Vec<SelectedRevision>> {
         let Self::Further { revisions, .. } = self else { return None };
         let selected = revisions.iter().filter_map(|revision| {
@@ -127,7 +127,7 @@ pub(crate) fn count_needed(
     };
     let commit = |revision: &SelectedRevision| (revision.name.clone(), revision.target.to_string());
     let measured = Measurement { commits: selected.iter().map(commit).collect(), bytes };
-    // Without the file, the next job measures everything again.
+    // A failed write only makes the next job measure everything again.
     let _ = serde_json::to_vec(&measured).map(|text| fs::write(path, text));
     Ok(parts_of(bytes))
 }

@@ -25,7 +25,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const MAX_CONCURRENT_POLLS: usize = 8;
 /// The polling interval is the time since the last change, divided by this number.
 const QUIET_TIME_DIVISOR: u32 = 10;
-/// Error codes that disappear when the remote is reachable again.
+/// Codes of errors that an unreachable remote causes.
 const UNREACHABLE_CODES: [&str; 3] = ["host-unreachable", "timed-out", "fetch-failed"];
 
 pub(crate) async fn run(inner: Arc<Inner>) {

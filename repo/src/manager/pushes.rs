@@ -99,8 +99,8 @@ impl RepoManager {
     }
 }
 
-/// Returns the commit that a push is compared with, and a note if it is only a substitute. `base`
-/// is `Some(None)` if the mirror lacks the push's base.
+/// Returns the commit to compare a push with, and a note for users if it falls back to the first parent. `base` is
+/// `Some(None)` if the mirror lacks the push's base.
 fn find_base(
     trees: &mut Trees<'_, '_>,
     is_new: bool,
@@ -125,7 +125,6 @@ fn find_base(
     Ok((parent, Some(NO_BASE)))
 }
 
-/// The files that a push has changed.
 #[derive(Default)]
 pub struct PushedFiles {
     /// Added files, and the new versions of modified ones.
@@ -287,7 +286,7 @@ fn within_limits(trees: &mut Trees<'_, '_>, mut files: PushedFiles) -> PushedFil
     let contents =
         |files: &[FileEntry]| files.iter().map(|file| file.content).collect::<HashSet<ContentId>>();
     let (old_contents, new_contents) = (contents(&files.old), contents(&files.new));
-    // Renamed files are left out first.
+    // Drop renamed files first, as their contents have not changed.
     files.new.retain(|file| !old_contents.contains(&file.content));
     files.old.retain(|file| !new_contents.contains(&file.content));
     let old = std::mem::take(&mut files.old).into_iter();

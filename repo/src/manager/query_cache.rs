@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use tokio::sync::Mutex;
 
-/// An answer is cached for this many times the duration of its query.
+/// A result stays cached for the duration of its query multiplied by this factor.
 pub(crate) const CACHE_FACTOR: u32 = 10;
 
 pub(crate) struct QueryCache<T>(Mutex<Option<(Instant, Arc<T>)>>);

@@ -129,7 +129,8 @@ impl Revisions<'_> {
         Ok(readable)
     }
 
-    /// A mirror from cold storage may be older than the index until its next fetch.
+    /// Fails if the mirror lacks an indexed commit. A mirror restored from cold storage may lag behind the index until
+    /// its next fetch.
     fn check_restored(&self, indexed: &[ObjectId]) -> Result<(), ManagerError> {
         if self.is_cluster && !indexed.iter().all(|commit| self.objects.has(commit)) {
             return Err(ManagerError::MirrorPending { name: self.repository.name.to_owned() });

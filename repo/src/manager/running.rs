@@ -79,7 +79,7 @@ impl RunningJobs {
         self.jobs.lock().keys().copied().collect()
     }
 
-    /// Returns the repositories that have no running job and pass `keep`, in their order.
+    /// Returns the repositories that have no running job and pass `keep`, preserving their order.
     pub(crate) fn not_running(
         &self,
         ids: impl Iterator<Item = RepositoryId>,

@@ -60,7 +60,7 @@ impl JobQueue {
         {
             return Ok(Some(until.saturating_duration_since(Instant::now())));
         }
-        // Read before the listing, which may still contain a job that ends meanwhile.
+        // Read the running jobs first: a job that ends during the query may still be listed, and must not start again.
         let running = inner.running.ids();
         let started = Instant::now();
         // In a cluster, other nodes run most jobs.

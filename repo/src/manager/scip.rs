@@ -22,8 +22,8 @@ impl CommitFiles<'_> {
         &self.commit
     }
 
-    /// Returns a file's object id in hex, and its content. `None` if the commit lacks the file, if
-    /// it has more than `limit` bytes, or if it was taken before.
+    /// Returns a file's object id in hex, and its content. Returns `None` if the commit lacks the file, the file
+    /// exceeds `limit` bytes, or an earlier call already returned it.
     pub fn take(
         &mut self,
         path: &[u8],
@@ -42,8 +42,7 @@ impl CommitFiles<'_> {
 }
 
 impl Operations<'_> {
-    /// Runs `work` on a separate thread with the files of a revision, which is given as for
-    /// [`Self::file`].
+    /// Runs `work` on a separate thread with the files of a revision. See [`Self::file`] for the syntax of revisions.
     pub async fn with_files<T: Send + 'static>(
         &self,
         id: RepositoryId,

@@ -107,9 +107,9 @@ impl RepoManager {
         self.inner.cluster.as_ref()?.searches(shard)
     }
 
-    /// Names the repositories of these shards whose index is behind the catalog, because the
-    /// shard's previous owner died before its last upload. They are being indexed again. If called
-    /// before a search, the result includes everything that the search may miss.
+    /// Returns the names of the repositories in these shards whose index is behind the catalog, because the shard's
+    /// previous owner died before its last upload. They are being indexed again. If called before a search, the result
+    /// includes every repository that the search may miss.
     pub fn outdated(&self, shards: &[u32]) -> Vec<String> {
         self.outdated_of(shards, &Visible::All)
     }

@@ -31,7 +31,7 @@ impl Inner {
             Some(_) if !pending => Readiness::Ready,
             _ => Readiness::Pending,
         };
-        // Pending work is recorded only on the owner of the shard. Elsewhere it counts as done.
+        // Only the shard's owner tracks pending work. Other nodes report the work as done.
         let shard = self.index.shard_of(id).ok().filter(|_| self.owns_repository(id));
         let pending = |look: fn(&Shard, RepositoryId) -> bool| {
             shard.as_ref().is_some_and(|shard| look(shard, id))

@@ -98,7 +98,7 @@ pub struct Health {
 /// Days without use after which repositories are archived; 0 disables it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IdleDays {
-    /// Default for tenants without an entry in `tenants`.
+    /// Applies to tenants without an entry in `tenants`.
     pub usual: u32,
     pub tenants: BTreeMap<String, u32>,
 }

@@ -15,7 +15,7 @@ impl Operations<'_> {
     /// it.
     ///
     /// # Errors
-    /// Fails if a name or glob is invalid, if the name is taken, or if a forge names the repository.
+    /// Fails if a name or glob is invalid, if the name is taken, or if the name comes from a connected forge.
     pub async fn update_repository(
         &self,
         id: RepositoryId,

@@ -1,4 +1,4 @@
-//! Counts searches and reads of repositories, and archives repositories without use.
+//! Counts searches and reads of repositories, and archives idle repositories.
 //!
 //! Counts are collected in memory and regularly added to the catalog.
 
@@ -23,7 +23,7 @@ use crate::repository::{EventKind, Repository};
 
 const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
 const ARCHIVE_INTERVAL: Duration = Duration::from_secs(3600);
-/// Days for which counts are kept, and in PostgreSQL also events.
+/// Days for which usage counts are kept. In PostgreSQL, this also applies to events.
 const RETENTION_DAYS: i64 = 400;
 const PAGE_SIZE: u32 = 500;
 /// Maximum number of repositories in usage statistics. The most searched repositories are kept.
@@ -102,7 +102,7 @@ impl RepoManager {
         self.inner.usage.add(tenant, None, UsageCounts { searches: 1, reads: 0 });
     }
 
-    /// Counts a search that found something in a repository without using the index.
+    /// Counts a search with results in a repository, for searches that were answered without the index.
     pub fn count_found(&self, tenant: &str, repository: RepositoryId) {
         self.inner.usage.found(tenant, repository);
     }
@@ -121,7 +121,7 @@ impl RepoManager {
 
 type MayFind<'a> = &'a (dyn Fn(&Repository) -> bool + Sync);
 
-/// Searches and reads by day, the latest first, and by repository, the most searched first.
+/// Counts by day (newest first) and by repository (most searched first).
 type Usage = (Vec<(OffsetDateTime, UsageCounts)>, Vec<RepositoryUsage>);
 
 impl Operations<'_> {

@@ -115,9 +115,9 @@ impl Visibility {
         is_new
     }
 
-    /// Notes whether a repository is archived or still to be indexed, according to the catalog and,
-    /// outside of a cluster, the index. Further parts are left out, as the comparison of parts
-    /// covers them.
+    /// Updates a repository's unindexed entry (archived, waiting or failed) from its catalog record and, outside of a
+    /// cluster, from the index. Only the first part of a split repository gets an entry; searches detect missing parts
+    /// separately.
     pub(crate) fn note_unindexed(&self, record: &Record) {
         let repository = &record.repository;
         let id = repository.id;
@@ -226,7 +226,7 @@ impl Visibility {
         names
     }
 
-    /// Drops all of a shard's unindexed and outdated entries but the given ones.
+    /// Keeps only the given unindexed and outdated entries of a shard.
     pub(crate) fn retain_in_shard(
         &self,
         shard: u32,

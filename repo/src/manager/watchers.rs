@@ -6,8 +6,8 @@ use aeterna_index::RepositoryId;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-/// Number of a catalog query, assigned before it starts. A query with a higher number sees all
-/// changes that were made before one with a lower number started.
+/// Sequence number of a catalog query, assigned before the query starts. A query sees all changes that were made before
+/// any lower-numbered query started.
 pub(crate) type QueryNumber = u64;
 
 pub(crate) struct Watchers<T>(Mutex<Channels<T>>);

@@ -15,7 +15,7 @@ use crate::git::{
     self, Document, DocumentText, Fetched, GitError, Mirror, MirrorPaths, Page, RemoteUrl,
 };
 
-/// Folders in a mirror: the wiki's mirror, and its temporary folder during the first fetch.
+/// Subfolders of a document mirror: the wiki's git mirror, and its temporary folder during the first fetch.
 const FOLDERS: (&str, &str) = ("wiki", "wiki-new");
 /// File in a mirror with the commit of the wiki from which the pages were read.
 const COMMIT_FILE: &str = "wiki-commit";

@@ -45,7 +45,7 @@ pub trait ShardBackend: Send + Sync + 'static {
         exchange: Exchange,
     ) -> impl Future<Output = Result<(), ManagerError>> + Send;
 
-    /// Puts the files of an open shard's last commit into the folder `into`, and returns its
+    /// Exports the files of an open shard's last index commit to the folder `into`, and returns that commit's
     /// generation.
     fn export(
         &self,
@@ -77,10 +77,10 @@ pub trait ShardBackend: Send + Sync + 'static {
         held: &ShardHandle,
     ) -> impl Future<Output = Result<(), ManagerError>> + Send;
 
-    /// Starts pending work on a shard, as it is served from now on.
+    /// Called when this node starts serving a shard. Starts the shard's pending work.
     fn serves(&self, held: &ShardHandle);
 
-    /// Stops all writes to a shard that is no longer served here.
+    /// Called when another node has taken over a shard, or its restored files cannot be synced. Stops all writes to it.
     fn fenced(&self, shard: u32, error: &ManagerError);
 
     fn notice(&self, _held: &ShardHandle, _what: ShardEvent<'_>) {}

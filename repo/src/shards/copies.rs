@@ -27,7 +27,7 @@ use crate::cold_storage::{
 use crate::config::ClusterShards;
 use crate::{ManagerError, blocking, spans};
 
-/// Idle shards are polled at most this many times less often.
+/// An idle shard's polling interval grows to at most this multiple of `follow_every`.
 const IDLE_FACTOR: u32 = 5;
 /// The polling interval is the time since the last change, divided by this number.
 const IDLE_TIME_DIVISOR: u32 = 10;
@@ -54,8 +54,8 @@ pub(crate) struct CopyState {
     listed: (Instant, u64),
     changed_at: Instant,
     failing: bool,
-    /// Whether the folder may hold commits after `content`, because this node owned the shard and
-    /// is to own it again.
+    /// Whether the folder may hold commits newer than `content`, because this node owned the shard and is waiting to
+    /// take it over again.
     may_be_ahead: bool,
 }
 
@@ -74,7 +74,7 @@ impl CopyState {
         }
     }
 
-    /// Returns whether it is time to poll. The longer nothing was uploaded, the rarer the polls.
+    /// Returns whether it is time to poll. The interval grows with the time since the last upload.
     pub(crate) fn is_due(&self, config: &ClusterShards) -> bool {
         let every = config.follow_every;
         // The next poll must come before the copy counts as stale.
@@ -188,7 +188,7 @@ async fn is_folder_current(
     blocking::run("look-at-shard", move || Ok(places.is_current(id, content.as_ref()))).await
 }
 
-/// Opens a closed shard with this content, and returns how many bytes were fetched.
+/// Installs `content` in a closed shard's folder and opens the shard. Returns the number of fetched bytes.
 async fn copy_content(
     backend: &impl ShardBackend,
     shards: &Shards,
@@ -288,8 +288,8 @@ async fn fetch_newer(
     Ok(CopyState { content: Some(content), ..now })
 }
 
-/// Updates an open copy to the content with which this node starts as the owner. The copy stays
-/// open. The caller must hold the shard's lock.
+/// Updates an open copy to `content` while this node takes over the shard. The copy stays open. The caller must hold
+/// the shard's lock.
 pub(crate) async fn catch_up(
     backend: &impl ShardBackend,
     shards: &Shards,

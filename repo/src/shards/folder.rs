@@ -19,7 +19,7 @@ use crate::cold_storage::{
 };
 use crate::git::write_durably;
 
-/// Limit of uploads that are tried, newest first, before a shard starts empty.
+/// Maximum number of uploads to try restoring, newest first, before a shard starts empty.
 const MAX_RESTORE_ATTEMPTS: usize = 5;
 
 /// Records which cluster and upload a shard's folder comes from. Stored in a file beside the folder, because the index
@@ -189,7 +189,7 @@ pub(crate) async fn prepare(
                 places.clear()?;
             }
         }
-        // Restored files get their origin once they are durable.
+        // For restored files, `make_durable` writes the origin after syncing them.
         if prepared.is_durable {
             places.write_origin(cluster, prepared.content.as_ref())?;
         }

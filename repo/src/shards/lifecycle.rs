@@ -13,10 +13,10 @@ use crate::catalog::Fence;
 use crate::cold_storage::ColdProgress;
 use crate::{ManagerError, spans};
 
-/// Takes a shard over under an epoch: fences former owners, restores the content unless it is here,
-/// opens the shard, reconciles it with the catalog, and serves it. A shard that is already served
-/// under this epoch stays as it is. If the catalog does not answer, the shard is a copy until it is
-/// activated again ([`Activated::awaits_catalog`]).
+/// Takes over a shard under an epoch: fences former owners, restores the content unless the local folder is current,
+/// opens the shard, reconciles it with the catalog, and serves it. Does nothing if the shard is already served under
+/// this epoch. If the catalog is unavailable, the shard is a copy until it is activated again
+/// ([`Activated::awaits_catalog`]).
 ///
 /// # Errors
 /// [`ManagerError::is_fenced`] is true if a later epoch is known. After any other error, activation
@@ -198,9 +198,8 @@ fn serve(backend: &impl ShardBackend, shards: &Shards, held: &ShardHandle) {
     shards.upload.notify_one();
 }
 
-/// Stops writing a shard and uploads the rest of it, so that another node can take it over.
-/// Searches continue until the shard is released. If it is activated again under the same epoch, it
-/// is served as before.
+/// Stops writes to a shard and uploads its remaining changes, so that another node can take it over. Searches continue
+/// until the shard is released. Activating the shard under the same epoch cancels the handover.
 ///
 /// # Errors
 /// If the upload fails, the shard is served as before.

@@ -7,9 +7,9 @@ pub enum Mistake {
     ServedBeforeWhole,
     /// A copy is promoted to owner without fetching the later uploads.
     PromotedAsItIs,
-    /// The content of a disk is served, though other nodes have owned the shard since.
+    /// A stale local folder is served, although other nodes have owned the shard since it was written.
     OldDiskTrusted,
-    /// A copy counts as current, though the poll for something newer failed.
+    /// A copy counts as current, although the poll for newer uploads failed.
     FailedLookCounts,
     /// Files with the same name count as equal.
     NamesTrusted,

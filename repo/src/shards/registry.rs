@@ -55,7 +55,7 @@ pub struct ShardStatus {
     /// Size of the shard's index on this node's disk.
     pub bytes: u64,
     pub generation: u64,
-    /// Generation that cold storage has; `None` if it has nothing of the shard.
+    /// Index generation of the last upload; `None` if the shard is not in cold storage.
     pub uploaded_generation: Option<u64>,
     /// Milliseconds for which a commit has been waiting for its upload; `None` if everything is uploaded.
     pub upload_waits_ms: Option<u64>,
@@ -110,7 +110,7 @@ pub struct ShardHandle {
     pub epoch: u64,
     state: Mutex<ShardState>,
     uploaded: AtomicU64,
-    /// Time since which a commit has been waiting for its upload.
+    /// Time at which the index was first seen to be ahead of the last upload.
     ahead_since: Mutex<Option<Instant>>,
     unsynced: Mutex<Option<ColdManifest>>,
     failing: Mutex<Option<UploadFailure>>,
@@ -183,7 +183,7 @@ impl ShardHandle {
         matches!(*self.state.lock(), ShardState::Serving)
     }
 
-    /// Returns whether searches may read the shard as its owner. For copies, see [`Shards::searched_copy`].
+    /// Returns whether this node owns the shard and may search it. For copies, see [`Shards::searched_copy`].
     pub fn is_searched(&self) -> bool {
         matches!(*self.state.lock(), ShardState::Serving | ShardState::HandedOver)
     }
@@ -216,7 +216,7 @@ impl ShardHandle {
     }
 
     /// Returns restored content that has not been synced to disk yet. It must be synced before the next upload, because
-    /// an upload asserts that this disk has all the files that it builds on.
+    /// the folder is then recorded as matching that upload.
     pub(crate) fn unsynced(&self) -> Option<ColdManifest> {
         self.unsynced.lock().clone()
     }
@@ -277,7 +277,7 @@ pub struct Shards {
     shard_locks: Mutex<HashMap<u32, Arc<AsyncMutex<()>>>>,
     pub upload: Notify,
     pub(crate) follow: Notify,
-    /// Time until which the catalog is not asked again, after it has not answered.
+    /// Earliest time of the next catalog query after an outage.
     catalog_retry_at: Mutex<Option<Instant>>,
 }
 
@@ -321,8 +321,8 @@ impl Shards {
         true
     }
 
-    /// Runs an optional query. Returns `None` if the catalog does not answer in time; until the retry delay has passed,
-    /// later callers get `None` at once.
+    /// Runs a catalog query with a timeout. Returns `None` if the catalog is unavailable; later calls then return
+    /// `None` at once until the retry delay has passed.
     pub(crate) async fn ask_catalog<T>(
         &self,
         question: impl Future<Output = Result<T, CatalogError>>,
@@ -344,7 +344,7 @@ impl Shards {
         self.catalog_retry_at.lock().is_some_and(|until| Instant::now() < until)
     }
 
-    /// After the delay, only the first caller gets to retry.
+    /// Once the retry delay has passed, returns true for the first caller only.
     fn may_ask_catalog(&self) -> bool {
         let mut rests = self.catalog_retry_at.lock();
         let now = Instant::now();

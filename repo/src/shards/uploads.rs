@@ -58,7 +58,7 @@ pub async fn upload<W: ShardBackend>(backend: Arc<W>, shards: Arc<Shards>) {
     uploads.shutdown().await;
 }
 
-/// Returns whether a shard is due for an upload, and records since when it has had commits that are not uploaded.
+/// Returns whether a shard is due for an upload. Also records when its index was first ahead of the last upload.
 fn is_due(backend: &impl ShardBackend, held: &ShardHandle) -> bool {
     let generation = backend.generation(held.shard);
     let is_ahead = generation.is_some()

@@ -1,4 +1,4 @@
-//! Tests in which each step of the work fails, or the disk is full.
+//! Tests that inject a failure or a full disk at each step of a job.
 //!
 //! Failpoints are global to the process, so each test takes the [`fail::FailScenario`], which only
 //! one test at a time can hold.
@@ -204,7 +204,7 @@ async fn low_disk_space_cancels_a_running_job_until_space_is_free() {
         while manager.health().await.paused.is_none() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        // The check that found the disk nearly full also stops the jobs that had begun by then.
+        // The check that detected low disk space also cancels jobs that were already running.
         fail::remove(step);
         let stopped = wait(&manager, id, |now| now.state == State::Error).await;
         assert_eq!(stopped.last_error_code.as_deref(), Some("disk-nearly-full"), "{step}");

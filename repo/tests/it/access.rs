@@ -122,7 +122,7 @@ async fn the_use_of_a_token_is_noted_once_a_minute() {
         let last_use = async || catalog.token(unused.id).await.unwrap().unwrap().last_used_at;
         assert!(catalog.note_token_use(&unused, at(61)).await.unwrap());
         assert_eq!(last_use().await, Some(at(60)));
-        // One node has read the token before this use, the other one after it.
+        // One node read the token before this use, and the other node afterwards.
         assert!(!catalog.note_token_use(&unused, at(119)).await.unwrap());
         let used = TokenRecord { last_used_at: Some(at(60)), ..unused.clone() };
         assert!(!catalog.note_token_use(&used, at(119)).await.unwrap());

@@ -168,8 +168,7 @@ async fn folders_that_shared_a_url_key_get_their_own() {
         assert!(catalog.find_url("default", "file:///x/two").await.unwrap().is_none());
         let found = catalog.find_url("default", "file:///x/two/").await.unwrap().unwrap();
         assert_eq!(found.repository.id, old.id);
-        // A second repository with that URL, which an earlier version has added meanwhile, keeps
-        // its key.
+        // If an earlier version has added a second repository with the same URL, that repository keeps its key.
         let mut second = old.clone();
         (second.id, second.name) = (RepositoryId(Uuid::now_v7()), "x/two-2".to_owned());
         inserted(&catalog, &second).await;

@@ -21,7 +21,7 @@ use uuid::Uuid;
 const PART: u64 = 5 << 20;
 const ANSWERED: ColdOutcome = ColdOutcome::Answered;
 
-/// Returns every provider with an empty location.
+/// Returns an empty cold storage for each provider.
 fn providers() -> Vec<(TempDir, Arc<ColdStorage>)> {
     let folder = TempDir::new().unwrap();
     let local = ColdStorageConfig::Local { folder: folder.path().join("cold") };

@@ -46,7 +46,7 @@ fn id_of(number: usize) -> RepositoryId {
     RepositoryId(Uuid::from_u128(number as u128 + 1))
 }
 
-/// Replaces the shard by the one that the previous version wrote for these repositories.
+/// Replaces the shard with a fixture that the previous version wrote for these repositories.
 fn put_joined(config: &ManagerConfig) {
     let shard = config.index_path.join("0000");
     fs::remove_dir_all(&shard).unwrap();

@@ -82,7 +82,7 @@ async fn a_copy_follows_its_owner_and_claims_nothing() {
     assert_eq!(b.searched_copy(shard).unwrap().epoch, 1);
     assert_eq!(b.sync(*id).await.unwrap_err().code(), "shard-not-held");
 
-    // The copy gets what the owner commits, and the owner is not disturbed.
+    // The copy receives the owner's commits, and does not fence the owner.
     origin.write("src/more.rs", b"needle once more");
     origin.commit("more");
     sync(&a, *id).await;
@@ -207,7 +207,7 @@ async fn searches_of_a_copy_miss_nothing_while_it_is_replaced_and_taken_over() {
     followed(&shared, &b).await;
     assert_eq!(search(&b, "needle count:all"), last);
 
-    // The owner vanishes without a release. Its copy becomes the shard, and nothing is fetched.
+    // The owner dies without releasing its shards. `b` promotes its copies without fetching anything.
     drop(a);
     assert_eq!(activate_all(&b, 2).await, [ShardSource::Local; 4]);
     done.store(true, Ordering::Release);
@@ -260,7 +260,7 @@ async fn a_removed_repository_is_not_found_in_a_copy() {
     let Owner { manager: a, repositories, found: before } = shared.owner("a").await;
     let mut config = shared.config("b");
     if let Some(cluster) = &mut config.cluster {
-        // The copies stay as they are, but the catalog is read more often.
+        // Keeps the copies from being updated. The catalog is still read every second.
         cluster.follow_every = Duration::from_secs(3600);
     }
     let b = RepoManager::open(config).await.unwrap();
@@ -321,8 +321,7 @@ async fn a_copy_lists_rarely_and_polls_less_often_when_idle() {
         assert!(Instant::now() < deadline, "nobody follows");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    // An idle shard is polled after a tenth of its idle time, but after five times the shortest
-    // interval at the latest.
+    // The polling interval of an idle shard is a tenth of its idle time, capped at five times `follow_every`.
     tokio::time::sleep(Duration::from_secs(1).saturating_sub(begun.0.elapsed())).await;
     let (now, (lists, reads)) = (Instant::now(), asked(&shared));
     tokio::time::sleep(Duration::from_secs(1)).await;

@@ -138,7 +138,8 @@ async fn the_table_of_nodes_has_their_last_reports() {
         assert_eq!(rows().await, [row("a", 1, "draining"), row("b", 1, "active")]);
         let first = catalog.nodes().await.unwrap().remove(0);
         assert!(first.shards_serving == 7 && first.last_heartbeat > 1_700_000_000_000, "{first:?}");
-        // A stopped node becomes active only by a new start, and the row of a later start stays.
+        // A stopped node becomes active only with a higher generation, and an older generation cannot overwrite the
+        // row.
         catalog.write_node(&node("a", 1, NodeStatus::Stopped)).await.unwrap();
         catalog.write_node(&node("a", 1, NodeStatus::Active)).await.unwrap();
         catalog.write_node(&node("b", 5, NodeStatus::Active)).await.unwrap();

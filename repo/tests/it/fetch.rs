@@ -283,8 +283,7 @@ fn folders_without_a_repository_have_distinct_errors() {
 
 /// Runs a function without root's right to read every file, on this thread only.
 fn without_privileges<T>(work: impl FnOnce() -> T) -> T {
-    // SAFETY: these are plain system calls without pointers. They fail for users without that
-    // right.
+    // SAFETY: `setfsuid` takes no pointers. It has no effect for an unprivileged user.
     let before = unsafe { libc::setfsuid(65534) };
     let result = work();
     // SAFETY: as above.
@@ -322,7 +321,7 @@ fn the_error_for_a_reftable_repository_names_the_format() {
     let origin = Origin::with_file("a", "x");
     let config = "[core]\nrepositoryformatversion = 1\n[extensions]\nrefStorage = reftable\n";
     fs::write(origin.path().join(".git/config"), config).unwrap();
-    // Git leaves this for programs that do not support the format.
+    // Git writes this placeholder HEAD for programs that do not support the ref format.
     fs::write(origin.path().join(".git/HEAD"), "ref: refs/heads/.invalid\n").unwrap();
     let error = MirrorFolder::new().fetch(&origin.url(), &[]).unwrap_err();
     assert_eq!(error.code(), "repository-not-readable", "{error}");

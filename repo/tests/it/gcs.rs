@@ -1,5 +1,5 @@
-//! Tests of the requests to Google Cloud Storage. No test server for it is available, so this one
-//! keeps objects in memory, implements the part of the XML API that is used, and records requests.
+//! Tests of the requests to Google Cloud Storage. No emulator is available, so a fake server keeps objects in memory,
+//! implements the used part of the XML API, and records requests.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -210,7 +210,7 @@ fn a_damaged_commit_hides_its_ancestors() {
     std::fs::remove_file(&loose).unwrap();
     std::fs::write(&loose, b"this is no object").unwrap();
     let (changes, _) = read(&MirrorFolder::new(), &origin.url(), &tip, &[], u64::MAX);
-    // The damaged commit hides all commits before it, and also what `tip` has changed.
+    // The damaged commit makes its ancestors unreachable, and the changes of `tip` unknown.
     assert_eq!((changes.found.len(), changes.missing.len()), (0, 3));
 }
 
@@ -222,8 +222,7 @@ async fn read_whole(manager: &RepoManager, id: RepositoryId) {
     }
 }
 
-/// Returns commit time and author of each file whose last change is known, and the number of other
-/// files.
+/// Returns one line per file: its path with the time and author of its last change, or with "is not known".
 async fn known(manager: &RepoManager, id: RepositoryId, origin: &Origin, rev: &str) -> Vec<String> {
     read_whole(manager, id).await;
     let history = manager.index().shard_of(id).unwrap().history(id).unwrap();
@@ -276,7 +275,7 @@ async fn last_changes_are_updated_after_each_push() {
     assert_eq!(found, logged(&origin, &branch));
     assert!(found.iter().any(|line| line.ends_with("Someone <s@else.org>")), "{found:?}");
 
-    // The same holds if nothing was fetched in between.
+    // The restoring commit is also found if no fetch saw the intermediate content.
     origin.write("again", b"two");
     origin.commit("two again");
     origin.write("again", b"one");
@@ -293,7 +292,7 @@ async fn last_changes_are_updated_after_each_push() {
     assert_eq!(known(&manager, id, &origin, "v1").await, logged(&origin, "v1"));
     assert_eq!(known(&manager, id, &origin, &branch).await, logged(&origin, &branch));
 
-    // A restart keeps all of this, and reads only newer commits.
+    // After a restart, the history is kept and only newer commits are read.
     manager.shutdown().await;
     drop(manager);
     let manager = node.open().await;

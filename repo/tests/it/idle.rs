@@ -26,7 +26,7 @@ async fn open(node: &Node, usual: u32) -> Arc<RepoManager> {
     RepoManager::open_with(node.config(), remotes).await.unwrap()
 }
 
-/// Makes all repositories older by some days, and records that the node ran on each of them.
+/// Backdates all repositories by `days`, and records that the node ran on each of those days.
 async fn age(node: &Node, manager: Arc<RepoManager>, days: i64) {
     for day in 1..=days {
         let ran = ((String::new(), None), UsageCounts::default());

@@ -15,7 +15,7 @@ use crate::support::{Node, Origin, TIMEOUT, add, adding, gone, ready};
 
 /// More repositories than two pages hold. Of every 100, one is removed and one is a further part.
 const MANY: usize = 2_500;
-/// Limit of archived repositories that an answer names.
+/// Maximum number of archived repositories that a search response lists.
 const NAMED: usize = 50_000;
 /// Inserts archived repositories with random ids.
 const ARCHIVED: &str = "INSERT INTO codesearch_repositories (id, tenant, name, url, url_key, branches, state, created_at, updated_at, \
@@ -50,7 +50,7 @@ fn visible(manager: &RepoManager) -> usize {
     }
 }
 
-/// Waits until the rows of removed repositories are deleted, and checks that no others are.
+/// Waits until the rows of removed repositories are deleted, and checks that all other rows remain.
 async fn only_removed_ones_go(manager: &RepoManager, left: usize) {
     let deadline = Instant::now() + TIMEOUT;
     loop {
@@ -117,7 +117,7 @@ async fn answers_name_a_limited_number_of_archived_repositories() {
     let manager = node.open().await;
     assert_eq!(manager.unindexed().len(), NAMED);
     assert!(visible(&manager) < NAMED + NAMED / 20);
-    // A repository that cannot be indexed makes every answer incomplete.
+    // A repository that cannot be indexed makes every search response incomplete.
     let origin = Origin::with_file("a", "x");
     let mut adding = adding(&origin.url());
     adding.branches = vec!["mistyped".to_owned()];

@@ -74,7 +74,7 @@ async fn nodes_of_the_last_release_go_on_recording_events() {
 
     let catalog = Catalog::open(&url, 2, 5).await.unwrap();
     assert_eq!(messages(&catalog, id).await, ["3", "2"]);
-    // The connection uses the statements that it has prepared before.
+    // The connection reuses the statements that it prepared before the migration.
     record_as_last_release(&mut last, id, "4").await;
     catalog.maintain_partitions(0).await.unwrap();
     record_as_last_release(&mut last, id, "5").await;

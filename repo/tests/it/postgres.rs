@@ -40,8 +40,8 @@ fn all() -> ListFilter {
     ListFilter { tenant: "default".to_owned(), name: None, state: None, after: None, limit: 10 }
 }
 
-/// Makes new sessions of a database refuse changes, as after a failover, or accept them. Ends
-/// existing sessions if they must refuse changes.
+/// Sets whether new sessions of a database are read-only, as after a failover. Switching to read-only also ends
+/// existing sessions.
 async fn set_read_only(url: &DatabaseUrl, value: &str) {
     let (mut server, name) = (connect(&postgres().await).await, name_of(url));
     let set = format!("ALTER DATABASE {name} SET default_transaction_read_only = {value}");
@@ -63,7 +63,7 @@ async fn the_first_change_after_a_failover_succeeds() {
         assert!(error.is_unavailable(), "{error}");
         let error = catalog.forget_node("n").await.unwrap_err();
         assert!(error.is_unavailable(), "{error}");
-        // Fills the pool with connections that refuse changes.
+        // Fills the pool with read-only connections.
         assert_eq!(catalog.list(&all()).await.unwrap().len(), round);
         set_read_only(&url, "off").await;
         match round {

@@ -16,9 +16,9 @@ pub enum ProxyFault {
     Expired,
     /// Every request is answered with "there is no such bucket".
     NoBucket,
-    /// Only this number of parts is accepted.
+    /// Only this many parts of multipart uploads are accepted.
     Parts(u64),
-    /// Every second answer with a body ends after half of it.
+    /// Every second response body is cut off halfway.
     CutAnswers,
 }
 
@@ -26,7 +26,6 @@ pub enum ProxyFault {
 struct ProxyState {
     spoil: ProxyFault,
     requests: u64,
-    /// Parts of objects that were passed on.
     parts: u64,
     spoiled: u64,
 }
@@ -63,7 +62,7 @@ impl Proxy {
 }
 
 impl Proxy {
-    /// Returns the number of parts of objects that were passed on since the last change.
+    /// Returns the number of multipart upload parts forwarded since the last [`Self::set_fault`].
     pub fn parts(&self) -> u64 {
         self.state.lock().unwrap().parts
     }

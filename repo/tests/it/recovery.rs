@@ -148,8 +148,7 @@ async fn a_mirror_that_was_lost_or_damaged_is_fetched_again() {
 async fn repositories_missing_from_the_catalog_are_cleaned_up() {
     let node = Node::new();
     let config = node.config();
-    // A catalog that has none of the index's repositories is a different one, so nothing is
-    // removed.
+    // A catalog with none of the index's repositories is assumed to be the wrong database, so nothing is removed.
     let origin = Origin::with_file("a", "x");
     let manager = node.open().await;
     let known = add(&manager, &origin.url(), &[]).await.id;

@@ -1,5 +1,4 @@
-//! Tests of repositories that a forge does not show to everyone, whatever happens to the connection
-//! that reported them.
+//! Tests that private repositories stay restricted, even if their forge connection is changed or removed.
 
 use std::collections::BTreeSet;
 
@@ -219,7 +218,7 @@ async fn permissions_expire_unless_the_forge_confirms_them() {
         assert_ne!(catalog.readers_version().await.unwrap(), before);
         assert_eq!(readers(&catalog, app).await, names(&[]));
         assert!(catalog.connections(None).await.unwrap()[0].has_outdated_readers);
-        // The forge is being read again.
+        // A new poll of the forge is running.
         let until = time::OffsetDateTime::now_utc();
         catalog.renew_connection(acme.id, until).await.unwrap();
         assert_eq!(readers(&catalog, app).await, names(&["ann"]));

@@ -127,8 +127,7 @@ async fn an_interrupted_upload_sends_only_the_missing_parts() {
     cold.restore(resumed.content.as_ref().unwrap(), into.path(), quiet()).await.unwrap();
     assert!(same(files.path(), into.path()));
 
-    // A process that takes the shard over again under the same epoch, as after a quick restart,
-    // finds everything except its manifests.
+    // After a quick restart, a process takes over the shard under the same epoch, and uploads only manifests again.
     let cold = open();
     let mut again = cold.fence(0, 1).await.unwrap();
     again.content = None;

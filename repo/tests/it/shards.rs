@@ -65,7 +65,7 @@ async fn a_late_upload_is_refused_and_the_shard_no_longer_served() {
     let id = repositories[0].1;
     let shard = number_of(a.index(), id);
     shared.cold.fence(shard, 2).await.unwrap();
-    // This changes the index without asking the catalog.
+    // Change the index directly, bypassing the catalog's fence.
     a.index().shard_of(id).unwrap().remove_repository(id).unwrap();
     let deadline = Instant::now() + TIMEOUT;
     while a.holds(shard).is_some() {
@@ -239,7 +239,7 @@ async fn lost_files_are_reported_and_their_repositories_indexed_again() {
     }
     settled(&b).await;
     b.shutdown().await;
-    // The next owner finds everything.
+    // The next owner has the complete index.
     let c = shared.open("c").await;
     assert_eq!(activate_all(&c, 3).await, [ShardSource::ColdStorage; SHARDS as usize]);
     assert_eq!(search(&c, "needle count:all").len(), count);

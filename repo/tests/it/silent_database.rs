@@ -20,7 +20,7 @@ const CONNECTIONS: u32 = 2;
 /// Limit for any operation while no data is passed.
 const BOUND: Duration = Duration::from_secs(27);
 
-/// A proxy to a server, which a test can silence.
+/// A database proxy that can stop forwarding data without closing connections.
 pub struct DatabaseProxy {
     pub url: DatabaseUrl,
     silent: watch::Sender<Arc<AtomicBool>>,
@@ -46,12 +46,12 @@ impl DatabaseProxy {
         Self { url: DatabaseUrl::new(url.as_str()), silent }
     }
 
-    /// Stops passing data on existing and new connections.
+    /// Stops forwarding data on existing and new connections.
     pub fn silence(&self) {
         self.silent.borrow().store(true, Ordering::SeqCst);
     }
 
-    /// Passes data on new connections.
+    /// Resumes forwarding, on new connections only.
     pub fn resume(&self) {
         self.silent.send_replace(Arc::default());
     }

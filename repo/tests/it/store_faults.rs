@@ -58,7 +58,6 @@ impl FaultyStore {
         *self.fault.lock().unwrap() = (fault, calls);
     }
 
-    /// Applies the fault of a call.
     async fn next(&self, writes: bool) -> Result<Fault> {
         self.calls.fetch_add(1, Ordering::Relaxed);
         let fault = {
@@ -200,8 +199,7 @@ async fn calls_that_fail_are_tried_again_and_answers_may_be_lost() {
         calls.map(|(_, _, number)| number).sum::<u64>()
     };
     assert_eq!((sum(ColdOutcome::Failed), sum(ColdOutcome::Denied)), (0, 0));
-    // There are three faults in each of five steps, but a restore writes nothing, so no answer to a
-    // write is lost.
+    // Five steps get three faults each, except that `AnswersLost` cannot affect the restore, which writes nothing.
     assert_eq!(sum(ColdOutcome::Retried), 3 * 3 * 5 - 3);
     assert!(counts.sent > 0 && counts.fetched > 0);
 }

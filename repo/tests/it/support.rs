@@ -165,7 +165,7 @@ pub fn paths(fetched: &Fetched, name: &str) -> Vec<String> {
     listed(fetched, name).into_iter().map(|(path, _)| path).collect()
 }
 
-/// The folder of a manager, which can be opened again.
+/// A manager's data folder. Tests reopen it to simulate a restart.
 pub struct Node {
     pub data: TempDir,
 }

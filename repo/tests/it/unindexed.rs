@@ -1,4 +1,4 @@
-//! Tests that answers name the repositories that are not indexed yet.
+//! Tests that search responses list the repositories that are not indexed yet.
 
 use aeterna_index::search::{SearchError, SearchRequest, SearchResponse, SkipReason};
 use aeterna_repo::{DEFAULT_TENANT, RepoManager, State};
@@ -17,7 +17,7 @@ fn search(
     manager.index().search(&request)
 }
 
-/// Returns the repositories that an answer reports as missing.
+/// Returns the repositories that a search response reports as missing.
 fn missed(manager: &RepoManager, query: &str) -> Vec<String> {
     let response = search(manager, query, false).unwrap();
     assert_eq!(response.complete, response.skipped.is_empty(), "{:?}", response.skipped);

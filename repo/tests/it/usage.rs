@@ -1,4 +1,4 @@
-//! Tests of usage counts, and of what a caller may see of them.
+//! Tests of usage counts and their visibility to callers.
 
 use aeterna_access::Caller;
 use aeterna_repo::catalog::UsageCounts;

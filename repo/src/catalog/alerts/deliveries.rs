@@ -226,7 +226,7 @@ impl Catalog {
         finished.map_err(CatalogError::database("recording a delivery"))
     }
 
-    /// Lists the newest deliveries of an alert, the newest first.
+    /// Lists an alert's deliveries, newest first.
     pub async fn alert_deliveries(
         &self,
         alert: Uuid,

@@ -1,4 +1,4 @@
-//! Events of alerts: the new matches of one change.
+//! Alert events. Each event records the new matches that one change caused.
 
 use aeterna_index::RepositoryId;
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,6 @@ pub const MAX_MATCHES: usize = 20;
 const MAX_TEXT_CHARS: usize = 300;
 /// Number of events that are kept for each alert.
 const MAX_EVENTS: i64 = 10_000;
-/// Number of events that one statement removes.
 const EXPIRE_BATCH: i64 = 1_000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +41,7 @@ impl MatchKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct AlertMatch {
-    /// Empty if the match is in no file.
+    /// Empty if the match is not in a file.
     pub path: String,
     /// Line number, from 1.
     pub line: Option<u32>,
@@ -213,7 +212,7 @@ impl Catalog {
         }))
     }
 
-    /// Lists the newest events of an alert, the newest first.
+    /// Lists an alert's events, newest first.
     pub async fn alert_events(
         &self,
         alert: Uuid,

@@ -239,8 +239,8 @@ impl Catalog {
         )
     }
 
-    /// Pauses an alert and cancels its pending deliveries. The server gives a `problem` when it
-    /// pauses an alert itself.
+    /// Pauses an alert and cancels its pending deliveries. `problem` is the reason if the server, not a user, pauses
+    /// the alert.
     pub async fn pause_alert(&self, id: Uuid, problem: Option<&str>) -> Result<(), CatalogError> {
         let failed = || CatalogError::database("pausing an alert");
         in_transaction!(self, "pausing an alert", tx => {

@@ -75,7 +75,7 @@ async fn changed_and_deleted_records_are_found() {
     let databases = Databases::new().await;
     for (catalog, url) in databases.open().await.into_iter().zip(&databases.urls) {
         for tenant in ["changed", "deleted", "cut", "emptied", "good"] {
-            // More records than are verified at a time.
+            // More records than one verification batch holds.
             catalog.append_audit(&events(tenant, 600)).await.unwrap();
             assert_eq!(catalog.verify_audit(tenant).await.unwrap().end.sequence, 600);
         }
@@ -233,7 +233,7 @@ async fn each_change_is_reported_with_its_record() {
                 assert_eq!(written[sequence as usize - 1].event.at, at, "{text}");
             }
         }
-        // Lists also name a record that cannot be read.
+        // Listing fails with the sequence number of the unreadable record.
         if of_sqlite {
             let error = catalog.audit_records("n", 0, 100).await.unwrap_err();
             assert_eq!(error.code(), "broken-audit");
@@ -293,7 +293,7 @@ async fn expired_records_go_and_the_rest_is_still_verified() {
     assert_eq!(catalog.verify_audit("a").await.unwrap(), chain);
     assert!(catalog.audit_records("b", 0, 10).await.unwrap().is_empty());
 
-    // The chain continues at its end, though all its records are deleted.
+    // New records continue the chain even after all earlier records have expired.
     assert_eq!(catalog.expire_audit(now).await.unwrap(), 2);
     catalog.verify_audit("a").await.unwrap();
     let next = catalog.append_audit(&aged("a", 0, 1)).await.unwrap();

@@ -88,7 +88,7 @@ async fn the_pending_requests_of_a_principal_are_limited() {
         }
         let mut pending = pending.unwrap();
         for round in 0..10 {
-            // This makes room for one of the following requests.
+            // Cancelling frees a slot below the limit of pending requests.
             cancel(&pending).await;
             let mut requesting = JoinSet::new();
             for number in 0..8 {
