@@ -70,10 +70,10 @@ pub enum ManagerError {
     MirrorPending { name: String },
     #[error("{name} is archived; restore it with `aeterna repo restore {name}`")]
     Archived { name: String },
-    #[error("there is no cold storage for archives; the log of the start says why")]
+    #[error("there is no cold storage for archives; see the startup log for the cause")]
     NoColdStorage,
     /// The revision is neither an indexed branch or tag nor in the history of one.
-    #[error("{revision:?} is not in the indexed history of {repository}; indexed are {indexed}")]
+    #[error("{revision:?} is not in the indexed history of {repository}; indexed: {indexed}")]
     RevisionNotIndexed {
         repository: String,
         revision: String,

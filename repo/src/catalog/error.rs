@@ -53,7 +53,7 @@ pub enum CatalogError {
     PolicyConflict { expected: u64, newest: u64 },
     #[error("the audit log is not intact: {0}; `aeterna audit verify` says more")]
     BrokenAudit(#[from] BrokenChain),
-    #[error("no request {id}; list them to see what there is")]
+    #[error("no request {id}; list the requests to see their ids")]
     RequestNotFound { id: uuid::Uuid },
     #[error("the request was {state} by {by} already: nothing was changed")]
     AlreadyDecided { state: RequestState, by: String, at: OffsetDateTime },

@@ -27,7 +27,7 @@ pub(super) async fn run(database: &Connections) {
     if let Err(error) = index_names(database).await {
         tracing::warn!(
             %error,
-            "repositories are found by part of their names without an index, which is slow if there are many: run \
+            "substring searches of repository names have no index, and are slow with many repositories: run \
              `CREATE EXTENSION pg_trgm` in the database as an administrator (on Azure, first add PG_TRGM to the server \
              parameter `azure.extensions`), and restart a node"
         );

@@ -53,7 +53,7 @@ impl FromStr for RequestState {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no state of a request; use pending, approved, rejected or cancelled")]
+#[error("{0:?} is not a request state; use pending, approved, rejected or cancelled")]
 pub struct UnknownRequestState(pub String);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -46,7 +46,7 @@ impl Calls {
         let key = layout::probe(Uuid::new_v4());
         let outcome = self.write_twice(&key, Bytes::from_static(CONTENT)).await;
         if let Err(error) = self.delete(&key).await {
-            tracing::warn!(%error, "a test object stays in cold storage");
+            tracing::warn!(%error, "cannot delete the probe object from cold storage");
         }
         outcome
     }

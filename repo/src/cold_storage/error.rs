@@ -36,8 +36,8 @@ pub enum ColdError {
     OtherCluster { ours: Uuid, theirs: Uuid },
     /// Another writer has taken over the shard, and nothing more may be written for it.
     #[error(
-        "shard {shard} is no longer written under epoch {epoch}: {by} is there, by another writer; \
-         its owner follows the shard map"
+        "shard {shard} is no longer written under epoch {epoch}: another writer has stored manifest {by}; \
+         the shard map names the current owner"
     )]
     Fenced { shard: u32, epoch: u64, by: Position },
     /// A later owner of the shard has already uploaded the mirror.

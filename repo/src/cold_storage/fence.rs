@@ -152,7 +152,7 @@ impl ColdStorage {
                 Ok(_) => {}
                 Err(ColdError::Missing { .. }) => break,
                 Err(error) if error.is_lost() => {
-                    tracing::error!(shard, %error, "a manifest is lost; a later one is waited for");
+                    tracing::error!(shard, %error, "a manifest is lost; waiting for a newer one");
                 }
                 Err(error) => return Err(error),
             }
@@ -173,7 +173,7 @@ impl ColdStorage {
                 Ok(manifest) if manifest.files.is_some() => return Ok(Some(manifest)),
                 Ok(_) => {}
                 Err(error) if error.is_lost() => {
-                    tracing::error!(%place, %error, "a manifest is lost; an older one is looked for");
+                    tracing::error!(%place, %error, "a manifest is lost; trying an older one");
                 }
                 Err(error) => return Err(error),
             }

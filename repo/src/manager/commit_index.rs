@@ -125,7 +125,7 @@ fn handle_failure(inner: &Inner, id: Option<RepositoryId>, error: &ManagerError)
         _ if error.is_disk_full() => inner.pauses.begin_disk_full(error.to_string()),
         _ => {
             let repository = id.map(tracing::field::display);
-            tracing::warn!(repository, %error, "commits cannot be indexed; tried again");
+            tracing::warn!(repository, %error, "cannot index commits; will retry");
         }
     }
 }

@@ -44,7 +44,7 @@ fn check_shards(shards: &[Arc<Shard>], mirrors: &Path) {
     let work = || {
         while let Some(shard) = shards.get(next.fetch_add(1, Ordering::Relaxed)) {
             if let Err(error) = check(shard, mirrors, &|| false) {
-                tracing::warn!(shard = shard.number(), %error, "comparing contents with mirrors again soon");
+                tracing::warn!(shard = shard.number(), %error, "cannot check contents against mirrors; will retry");
             }
         }
     };

@@ -54,14 +54,14 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
                 failed.insert(id);
             }
             Err(error) => {
-                tracing::warn!(repository = %id, %error, "last changes cannot be read; tried again");
+                tracing::warn!(repository = %id, %error, "cannot read last changes; will retry");
                 failed.insert(id);
             }
         }
         match documents::join_packs(inner, id, &|| reading.should_stop()) {
             Ok(()) | Err(ManagerError::Git(GitError::Cancelled)) => {}
             Err(error) => {
-                tracing::warn!(repository = %id, %error, "packs cannot be joined; tried again after the next change");
+                tracing::warn!(repository = %id, %error, "cannot join packs; will retry after the next change");
             }
         }
     }

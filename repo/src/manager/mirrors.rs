@@ -77,7 +77,7 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
             Ok(()) | Err(ManagerError::Git(GitError::Cancelled)) => {}
             Err(error) if error.is_fenced() => {}
             Err(error) => {
-                tracing::warn!(repository = %id, ?work, %error, "work on a mirror is tried again");
+                tracing::warn!(repository = %id, ?work, %error, "mirror transfer failed; will retry");
                 spans::failed(&span, &error);
                 failed.insert(id, work);
             }

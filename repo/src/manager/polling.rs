@@ -34,7 +34,7 @@ pub(crate) async fn run(inner: Arc<Inner>) {
     let mut asked = HashMap::new();
     while !inner.stopping() {
         if let Err(error) = poll_due(&inner, (shortest, longest), &mut asked).await {
-            tracing::warn!(%error, "cannot look which remotes are to be asked; it is tried again");
+            tracing::warn!(%error, "cannot list the remotes to poll; will retry");
         }
         inner.shutdown.sleep(shortest.min(CHECK_INTERVAL)).await;
     }
@@ -79,7 +79,7 @@ async fn poll_due(
             match poll(&inner, id).await {
                 Ok(answers) => host.filter(|_| !answers),
                 Err(error) => {
-                    tracing::warn!(repository = %id, %error, "cannot look for new commits; it is tried again");
+                    tracing::warn!(repository = %id, %error, "cannot poll for new commits; will retry");
                     None
                 }
             }

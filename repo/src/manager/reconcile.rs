@@ -114,7 +114,7 @@ async fn clean_disk(inner: &Inner) -> Result<(), ManagerError> {
     let are_others = !mirrored.is_empty() && known.is_empty();
     if are_others {
         let folder = inner.config.base_path.display();
-        tracing::warn!(%folder, "the database knows none of the git mirrors there, which stay: they may be another server's");
+        tracing::warn!(%folder, "keeping git mirrors that the database does not know: they may belong to another server");
     }
     let is_leftover = |own: &ManagedFolder| match own {
         ManagedFolder::Mirror(id) => !are_others && !known.contains_key(id),
@@ -123,7 +123,7 @@ async fn clean_disk(inner: &Inner) -> Result<(), ManagerError> {
     for (path, _) in folders.iter().filter(|(_, own)| is_leftover(own)) {
         tracing::info!(folder = %path.display(), "removing a leftover");
         if let Err(error) = git::remove_folder(path) {
-            tracing::warn!(%error, "a leftover stays until the next start");
+            tracing::warn!(%error, "cannot remove a leftover folder; will retry at the next start");
         }
     }
     Ok(())

@@ -34,7 +34,7 @@ pub(crate) async fn run(inner: Arc<Inner>) {
     while !inner.stopping() {
         if looked.is_none_or(|looked| looked.elapsed() >= ARCHIVE_INTERVAL) {
             if let Err(error) = inner.catalog.maintain_partitions(today() - RETENTION_DAYS).await {
-                tracing::warn!(%error, "cannot make or drop partitions");
+                tracing::warn!(%error, "cannot create or drop partitions");
             }
             match archive_idle(&inner).await {
                 Ok(()) => looked = Some(Instant::now()),
