@@ -92,7 +92,7 @@ impl Catalog {
         let branches = serde_json::to_string(&new.branches).unwrap_or_else(|_| "[]".to_owned());
         let at = now();
         let inserted = in_transaction!(self, "adding a repository", tx => {
-            // A connected forge's description is stored before the repository.
+            // For a repository of a connected forge, the description is already in the catalog.
             let inserted = sqlx::query(
                 "INSERT INTO codesearch_repositories \
                  (id, tenant, name, url, url_key, branches, state, created_at, updated_at, shard, \

@@ -49,7 +49,7 @@ pub struct Origin {
 pub struct BlamedRange {
     /// Counted from 0.
     pub lines: Range<u32>,
-    /// Index of the origin; `None` if it was not found.
+    /// Index into [`LineOrigins::origins`]; `None` if the commit was not found.
     pub origin: Option<usize>,
     /// Line of the previous version at which the change was made, counted from 0.
     pub previous_line: u32,

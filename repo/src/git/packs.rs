@@ -239,7 +239,7 @@ mod tests {
         assert_eq!(after.pack_count(), 2);
         assert_eq!(texts(&mirror, &after), MAX_PACKS + 2);
         change(&mirror, 2_000);
-        // An object store that was opened before still has its objects.
+        // An `ObjectDb` that was opened before the join can still read all objects.
         let tip = mirror.refs().unwrap().head.unwrap();
         assert!(before.reader().header(&tip).is_err());
         assert_eq!(before.pack_count(), MAX_PACKS + 1);

@@ -20,7 +20,7 @@ const PAGE_DEADLINE: Duration = Duration::from_secs(5);
 const PAGE_TEXT_BYTES: usize = 4 << 20;
 const PAGE_LINES: usize = 5_000;
 
-/// A page of the commits or files between two revisions.
+/// Selects a page of the commits or files between two revisions.
 #[derive(Clone, Debug, Default)]
 pub struct Comparison {
     /// The newer revision; `None` means the default branch.

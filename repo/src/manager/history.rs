@@ -145,7 +145,7 @@ impl HistoryReader<'_> {
         if known.is_complete() {
             return false;
         }
-        // The gaps are unknown, so read the whole history, which records them.
+        // It was not recorded why the history is incomplete. Reading it again records the reasons.
         let Some(gaps) = known.gaps() else { return true };
         let mut reader = objects.reader();
         gaps.limit.is_some_and(|limit| limit < self.inner.config.history_commits)

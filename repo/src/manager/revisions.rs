@@ -27,7 +27,7 @@ const ANCESTRY_DEADLINE: Duration = Duration::from_secs(10);
 const COMMIT_CACHE_BYTES: usize = 8 << 20;
 const MAX_CACHED_ANCESTRIES: usize = 256;
 
-/// The ancestries of repositories, the most recently used first.
+/// LRU cache of each repository's [`Ancestry`], most recently used first.
 #[derive(Default)]
 pub(crate) struct Ancestries(Mutex<VecDeque<(RepositoryId, Arc<Mutex<Ancestry>>)>>);
 

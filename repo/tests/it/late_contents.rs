@@ -13,7 +13,7 @@ async fn left_out(manager: &RepoManager, repository: &Repository) -> Vec<String>
     files.iter().map(|file| String::from_utf8_lossy(&file.path).into_owned()).collect()
 }
 
-/// Returns the event of the last indexing.
+/// Returns the message of the last `Indexed` event.
 async fn indexed(manager: &RepoManager, id: RepositoryId) -> String {
     let events = manager.events(id, 100).await.unwrap();
     events.into_iter().find(|event| event.kind == EventKind::Indexed).unwrap().message
