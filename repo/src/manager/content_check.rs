@@ -65,7 +65,7 @@ pub(crate) fn complete(inner: &Inner, runtime: &Handle, shard: &Shard) -> Result
         lacking => lacking?,
     };
     for id in lacking {
-        let message = "the index had texts for it that it does not have; it is indexed again";
+        let message = "the index had contents that the mirror lacks; reindexing";
         runtime.block_on(async {
             inner.event(id, EventKind::Recovered, message).await;
             inner.request(id, JobKind::Reindex).await
