@@ -254,7 +254,7 @@ impl OmitReason {
         match self {
             Self::Binary => "binary content",
             Self::BinarySource => {
-                "binary content in a file with the name of a text (encrypted, or damaged?)"
+                "binary content in a file whose name indicates text (encrypted, or damaged?)"
             }
             Self::TooLarge => "larger than the limit for one file",
             Self::Symlink => "a symbolic link; its target is not followed",
@@ -266,7 +266,7 @@ impl OmitReason {
                 "too large or too complex to find its definitions; its text can be searched"
             }
             Self::SomeDefinitions => {
-                "more definitions than are kept of one file; its text can be searched"
+                "more definitions than the limit for one file; its text can be searched"
             }
         }
     }

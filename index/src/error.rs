@@ -57,9 +57,7 @@ pub enum IndexError {
         source: crate::ReadError,
     },
     /// The operation was cancelled.
-    #[error(
-        "stopped before it was complete; nothing of it is visible, and it can be started again"
-    )]
+    #[error("stopped before it was complete; no changes are visible, and it can be started again")]
     Cancelled,
     /// Reading or writing symbols failed.
     #[error("the symbol index failed: {0}")]

@@ -211,8 +211,8 @@ fn shared_filters(
     interpreter.alert(Alert {
         code: AlertCode::UngroupedOr,
         message: format!(
-            "`OR` splits the whole query, so `{of_one}` holds for `{its_text}` only; parentheses \
-             make it hold for all"
+            "`OR` splits the whole query, so `{of_one}` applies to `{its_text}` only; parentheses \
+             make it apply to all"
         ),
         position: position.unwrap_or(0..input.len()),
         rewrite: Some(rewrite),

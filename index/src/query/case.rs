@@ -29,7 +29,7 @@ pub(super) fn of_scope(
             interpreter.alert_with(
                 AlertCode::RepeatedOption,
                 &term.position,
-                "`case:` is given more than once; this one holds".to_owned(),
+                "`case:` is given more than once; this one applies".to_owned(),
                 None,
             );
         }

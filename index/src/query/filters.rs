@@ -143,7 +143,7 @@ impl Interpreter<'_> {
             self.alert_with(
                 AlertCode::LooksLikeRegex,
                 &value.position,
-                format!("`{name}` is taken as a glob; a regular expression stands in slashes"),
+                format!("`{name}` is read as a glob; put a regular expression in slashes"),
                 Some(&format!("/{}/", name.replace('/', "\\/"))),
             );
         }
@@ -221,7 +221,7 @@ impl Interpreter<'_> {
             return Err(QueryError::new(
                 ErrorCode::InvalidValue,
                 term.value.position.clone(),
-                "an organisation is the first segment of a repository's name, whole",
+                "an organisation is the whole first segment of a repository's name",
             )
             .with_rewrite(self.replaced(
                 &term.position,

@@ -40,7 +40,7 @@ pub(super) fn advice(name: &str, value: &str) -> Option<Advice> {
         "topics" => write(format!("topic:{value}")),
         "regex" => write(format!("/{value}/")),
         "visibility" if matches!(value, "public" | "private") => write(format!("is:{value}")),
-        "visibility" => leave_out("what may be seen is always searched"),
+        "visibility" => leave_out("all repositories that you may see are searched"),
         "public" if yes => write("is:public"),
         "public" if no => write("is:private"),
         "in" if value == "file" => leave_out("content is searched by default"),
@@ -50,14 +50,14 @@ pub(super) fn advice(name: &str, value: &str) -> Option<Advice> {
             explain("name the repositories with `set:`, `repo:`, `org:` or a regular expression")
         }
         "repohasfile" | "repohascommitafter" => {
-            explain("repositories cannot be chosen by what is in them; use `repo:` or `org:`")
+            explain("repositories cannot be filtered by their content; use `repo:` or `org:`")
         }
         "stars" | "followers" | "forks" | "help-wanted-issues" | "good-first-issues" => {
-            explain("this is not known of repositories here; use `repo:` or `org:`")
+            explain("this repository attribute is not indexed; use `repo:` or `org:`")
         }
         "enterprise" | "saved" => explain("use `repo:` or `org:`"),
         "size" if value.starts_with(|c: char| c.is_ascii_digit() || "<>*".contains(c)) => {
-            explain("documents cannot be chosen by their size")
+            explain("documents cannot be filtered by size")
         }
         "message" | "msg" | "committer" => {
             explain("`message:` and `committer:` need `type:commit` or `type:diff`")

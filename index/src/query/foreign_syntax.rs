@@ -122,7 +122,7 @@ fn phrase(text: &str) -> Option<Correction> {
                 start,
                 end: at + length + mark.len_utf8(),
                 instead: quote(inside),
-                message: format!("`{c}` is searched for as text; a phrase stands in `\"`"),
+                message: format!("`{c}` is searched for as text; put a phrase in `\"`"),
             });
         }
     }
@@ -196,17 +196,13 @@ fn instead_of(word: &str) -> Option<(AlertCode, String, &'static str)> {
                 let source = parts.replace('*', r"\w*");
                 (format!("/{source}/"), "a pattern is a regular expression in slashes")
             }
-            false => (parts.to_owned(), "words match parts of words without it"),
+            false => (parts.to_owned(), "substrings match without a wildcard"),
         };
         return Some((AlertCode::LooksLikeGlob, instead, reason));
     }
     let is_path = |c: char| is_name(c) || "*./-{},".contains(c);
     (word.contains(['.', '/']) && word.chars().all(is_path)).then(|| {
-        (
-            AlertCode::LooksLikeGlob,
-            format!("path:{word}"),
-            "a pattern of paths stands after `path:`",
-        )
+        (AlertCode::LooksLikeGlob, format!("path:{word}"), "put a path pattern after `path:`")
     })
 }
 

@@ -57,7 +57,7 @@ fn check_terms(tokens: &[Token], max_terms: usize) -> Result<(), Failure> {
             ErrorCode::TooManyTerms,
             term.position.clone(),
             format!(
-                "a query may have {max_terms} terms; write alternatives as one regular expression"
+                "a query may have at most {max_terms} terms; write alternatives as one regular expression"
             ),
         ))),
     }
@@ -122,7 +122,7 @@ impl Parser<'_> {
                 let reason = match token {
                     Token::And(_) => "`AND` has nothing before it",
                     Token::Or(_) => "`OR` has nothing before it",
-                    _ => "a group has nothing in it, or ends with an operator",
+                    _ => "a group is empty or ends with an operator",
                 };
                 Err(broken(position(&token), reason))
             }

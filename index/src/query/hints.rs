@@ -50,7 +50,7 @@ pub(super) fn word(term: &Term, interpreter: &mut Interpreter<'_>) {
             AlertCode::LooksLikeRegex,
             &term.position,
             format!(
-                "`{text}` is searched for as text; flags stand in the expression: `(?{flags})`"
+                "`{text}` is searched for as text; put flags inside the expression: `(?{flags})`"
             ),
             Some(&format!("/(?{flags}){source}/")),
         );
@@ -58,7 +58,7 @@ pub(super) fn word(term: &Term, interpreter: &mut Interpreter<'_>) {
         interpreter.alert_with(
             AlertCode::LooksLikeRegex,
             &term.position,
-            format!("`{text}` is searched for as text; a regular expression stands in slashes"),
+            format!("`{text}` is searched for as text; put a regular expression in slashes"),
             Some(&format!("/{}/", text.replace('/', "\\/"))),
         );
     } else if let Some((name, value)) = split_name(text) {
@@ -75,7 +75,7 @@ pub(super) fn word(term: &Term, interpreter: &mut Interpreter<'_>) {
         interpreter.alert_with(
             AlertCode::LooksLikeQualifier,
             &term.position,
-            format!("`{name}:` is searched for as text: {hint}; quotes make that plain"),
+            format!("`{name}:` is searched for as text: {hint}; quote it to hide this hint"),
             Some(&quote(text)),
         );
     }

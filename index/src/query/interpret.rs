@@ -193,7 +193,8 @@ impl Interpreter<'_> {
         };
         if let Some(field) = Field::named(name) {
             let kind = field.kind().as_str();
-            let error = error(format!("`{name}:` is for the history: add `type:{kind}`"));
+            let error =
+                error(format!("`{name}:` applies only to history searches: add `type:{kind}`"));
             return error.with_rewrite(format!("type:{kind} {}", self.input.trim()));
         }
         if let Some(advice) = foreign_qualifiers::advice(name, &term.value.text) {

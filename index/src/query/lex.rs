@@ -294,9 +294,8 @@ impl Lexer<'_> {
         } else {
             literal_end(self.input, start, self.open)
         };
-        let end = end.map_err(|at| {
-            self.broken(at, "a quote in a word, or a parenthesis without its pair")
-        })?;
+        let end = end
+            .map_err(|at| self.broken(at, "a word contains a quote or an unmatched parenthesis"))?;
         self.at = end;
         Ok(Value {
             form: Form::Bare,
@@ -329,7 +328,7 @@ impl Lexer<'_> {
         if self.is_boundary(at) {
             Ok(())
         } else {
-            Err(self.broken(at, "something follows a quote or a group without a space"))
+            Err(self.broken(at, "a space is missing after a quote or a group"))
         }
     }
 

@@ -67,7 +67,7 @@ pub(super) fn parse_once(input: &str, options: &ParseOptions<'_>) -> Result<Quer
         return Err(QueryError::new(
             ErrorCode::QueryTooLong,
             options.max_length..input.len(),
-            format!("the query has {} bytes; it may have {}", input.len(), options.max_length),
+            format!("the query has {} bytes; the limit is {}", input.len(), options.max_length),
         ));
     }
     let pattern_type = find_pattern_type(input)?;

@@ -31,7 +31,7 @@ impl Interpreter<'_> {
                 self.alert_with(
                     AlertCode::LooksLikeGlob,
                     &term.position,
-                    format!("`{text}` is taken as a regular expression; the glob is `{path}`"),
+                    format!("`{text}` is read as a regular expression; the glob is `{path}`"),
                     Some(&path),
                 );
             }
@@ -66,7 +66,7 @@ impl Interpreter<'_> {
             (AlertCode::LooksLikeGlob, "globs choose with braces", format!("path:{glob}"))
         } else if reads_as_regex(text) {
             let source = text.replace('/', "\\/");
-            let hint = "a regular expression stands in slashes";
+            let hint = "put a regular expression in slashes";
             (AlertCode::LooksLikeRegex, hint, format!("path:/{source}/"))
         } else {
             return;

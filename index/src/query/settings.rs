@@ -30,7 +30,7 @@ impl Interpreter<'_> {
             let what = if place.negated {
                 "cannot be negated"
             } else {
-                "holds for the whole query, and cannot stand in parentheses"
+                "applies to the whole query, and cannot be in parentheses"
             };
             let written = &self.input[term.position.clone()];
             return Err(QueryError::new(
@@ -66,7 +66,7 @@ impl Interpreter<'_> {
             self.alert_with(
                 AlertCode::RepeatedOption,
                 &term.position,
-                "this option is given more than once; this one holds".to_owned(),
+                "this option is given more than once; this one applies".to_owned(),
                 None,
             );
         }
@@ -123,7 +123,7 @@ impl Interpreter<'_> {
         }
         match term.value.text.parse() {
             Ok(limit) if limit > 0 => Ok(Count::Limit(limit)),
-            _ => Err(invalid(term, "`count:` is a number from 1 on, or `all`".to_owned())),
+            _ => Err(invalid(term, "`count:` is a positive number or `all`".to_owned())),
         }
     }
 
@@ -140,7 +140,7 @@ fn invalid(term: &Term, message: String) -> QueryError {
 
 fn no_kind(name: &str) -> String {
     let kinds: Vec<&str> = SymbolKind::ALL.iter().map(|kind| kind.as_str()).collect();
-    format!("definitions of the kind `{name}` are not known; the kinds are {}", kinds.join(", "))
+    format!("there is no symbol kind `{name}`; the kinds are {}", kinds.join(", "))
 }
 
 /// Parses a duration such as `500ms`, `5s`, `1m30s` or `1h`, up to one day.
