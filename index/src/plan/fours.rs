@@ -18,7 +18,7 @@ struct Slot {
     written: Option<u8>,
 }
 
-/// Returns the rows of the [sieve](crate::segment::sieve) in which every unit with a whole match has a bit.
+/// Returns the [sieve](crate::segment::sieve) rows to check: a unit with a whole match has its bit set in each.
 ///
 /// The parser's limit on nesting also limits the recursion.
 pub(super) fn rows(syntax: &Hir) -> Vec<u32> {

@@ -22,7 +22,7 @@ pub struct Plan {
     /// Condition on the grams of a text that contains a match. It does not apply to a text with only a part of the
     /// match.
     pub expr: GramExpr,
-    /// Rows of the sieve in which a unit has a bit if it contains a whole match.
+    /// Sieve rows to check: a unit that contains a whole match has its bit set in each of them.
     pub rows: Vec<u32>,
     /// Whether a match can contain a line feed, or depends on the start or the end of the text (`\A`, `\z`).
     ///

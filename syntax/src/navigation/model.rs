@@ -34,9 +34,9 @@ pub(crate) struct Space(u8);
 impl Space {
     pub(crate) const TYPE: Self = Self(1);
     pub(crate) const VALUE: Self = Self(2);
-    /// Methods in Java, functions in PHP.
+    /// The separate namespace of Java methods and PHP functions.
     pub(crate) const CALL: Self = Self(4);
-    /// Fields in Rust, variables and properties in PHP.
+    /// The separate namespace of Rust fields, and of PHP variables and properties.
     pub(crate) const FIELD: Self = Self(8);
     pub(crate) const MACRO: Self = Self(16);
     /// Names after `struct` in C.
