@@ -28,6 +28,7 @@ mod folders;
 mod forge_permissions;
 mod forge_rounds;
 mod forges;
+mod forks;
 mod github;
 mod hidden;
 mod history;

@@ -15,7 +15,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::harness::{Cluster, Git, Request, comparable_answer, escape};
 
@@ -323,4 +323,29 @@ fn a_cluster_goes_on_after_it_was_stopped_as_a_whole() {
     cluster.settled(0, 3);
     let after = cluster.search(0, "haystack count:all", "").json();
     assert_eq!(comparable_answer(&after), comparable_answer(&before));
+}
+
+#[test]
+fn forks_get_the_same_shard_through_any_node() {
+    let forks = repositories(3);
+    let cluster = Cluster::start(2, &["rebalance.auto=false"]);
+    cluster.settled(0, 2);
+    cluster.settled(1, 2);
+    // A node chooses another shard until gossip has told it that the preferred one is served.
+    for node in 0..2 {
+        cluster.wait_for(node, "all shards served", |status| {
+            let nodes = status["nodes"].as_array().unwrap().iter();
+            nodes.filter_map(|node| node["shardsServing"].as_u64()).sum::<u64>() == 12
+        });
+    }
+    let mut shards = BTreeSet::new();
+    for (number, git) in forks.iter().enumerate() {
+        let body = json!({"url": git.url(), "name": format!("owner{number}/project")});
+        let add = Request::new("POST", "/api/v1/repos").json(&body);
+        let reply = add.send(cluster.nodes[number % 2].http);
+        assert_eq!(reply.status, 202, "{}", reply.text());
+        let added = cluster.get(0, &format!("/api/v1/repos/owner{number}%2Fproject")).json();
+        shards.insert(added["shard"].as_u64().unwrap());
+    }
+    assert_eq!(shards.len(), 1, "{shards:?}");
 }
