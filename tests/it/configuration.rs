@@ -40,6 +40,75 @@ fn the_printed_configuration_is_a_valid_file() {
     assert_eq!(value["search.page_size"]["value"], 11);
 }
 
+/// Returns a valid TOML value other than the default, from the cells of a setting's row in the reference.
+fn other_value(key: &str, default: &str, range: &str) -> String {
+    if let Some((_, highest)) = range.split_once('–') {
+        let number: u64 = default.parse().unwrap_or(0);
+        let is_highest = number.to_string() == highest;
+        return (if is_highest { number - 1 } else { number + 1 }).to_string();
+    }
+    if let Ok(is_on) = default.parse::<bool>() {
+        return (!is_on).to_string();
+    }
+    let text = match key {
+        "connections" => return r#"[{url="https://localhost/acme"}]"#.to_owned(),
+        "traces.ratio" => return "0.5".to_owned(),
+        "listen" | "operations.listen" => "127.0.0.1:9",
+        "cluster.listen" | "cluster.gossip" | "cluster.join" => "127.0.0.1:9",
+        "cluster.address" => "127.0.0.2",
+        "database_url" | "database_replica_urls" => "postgres://localhost/aeterna",
+        "redis_url" => "redis://localhost/1",
+        "traces.endpoint" => "http://localhost/traces",
+        "alerts.hosts" | "alerts.private_hosts" | "alerts.mail_domains" => "example.com",
+        "smtp.security" => "tls",
+        "log.format" => "json",
+        "log.filter" => "warn",
+        "cold_storage.provider" => "s3",
+        "archive.tenants" => "acme=7",
+        _ => "/text",
+    };
+    format!("\"{text}\"")
+}
+
+#[test]
+fn every_setting_is_read_from_a_file_and_from_its_variable() {
+    let reference = run(&mut aeterna(&["config", "reference"])).stdout;
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("all.toml");
+    let mut with_variables = aeterna(&["config", "show", "--json"]);
+    let (mut settings, mut lines) = (Vec::new(), Vec::new());
+    for row in reference.lines().filter(|line| line.starts_with("| `")) {
+        let cells: Vec<&str> = row.split('|').map(|cell| cell.trim().trim_matches('`')).collect();
+        let (key, variable) = (cells[1], cells[2]);
+        let value = other_value(key, cells[3], cells[4]);
+        lines.push(format!("{key} = {value}\n"));
+        let text = value.trim_matches('"').to_owned();
+        with_variables.env(variable, &text);
+        let is_secret = matches!(key, "smtp.password" | "vault.token");
+        settings.push((key, variable, if is_secret { "***".to_owned() } else { text }));
+    }
+    std::fs::write(&file, lines.concat()).unwrap();
+    let from_file = run(aeterna(&["config", "show", "--json", "--config"]).arg(&file));
+
+    for (ran, is_file) in [(from_file, true), (run(&mut with_variables), false)] {
+        assert_eq!(ran.code, 0, "{ran:?}");
+        let shown: Value = serde_json::from_str(&ran.stdout).unwrap();
+        assert_eq!(shown.as_object().unwrap().len(), settings.len());
+        for (key, variable, expected) in &settings {
+            let (value, source) = (&shown[*key]["value"], &shown[*key]["source"]);
+            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            // `connections` is shown with spaces between its tokens.
+            assert_eq!(text.replace(' ', ""), *expected, "{key}");
+            let origin = if is_file {
+                format!("file {}", file.display())
+            } else {
+                format!("env {variable}")
+            };
+            assert_eq!(source.as_str(), Some(origin.as_str()), "{key}");
+        }
+    }
+}
+
 #[test]
 fn an_unknown_key_and_a_bad_value_are_named() {
     let folder = tempfile::tempdir().unwrap();

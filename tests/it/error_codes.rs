@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};
-use crate::harness::{Git, Request, Server, ServerOptions};
+use crate::harness::{ApiHost, Git, Request, Server, ServerOptions};
 
 const NONE: &str = "01900000-0000-7000-8000-000000000000";
 
@@ -64,7 +64,9 @@ fn a_server_with_access_control_names_what_is_wrong() {
         .assert_problem(409, "already-requested");
 
     let documents = json!({"documents": {"a": "permit("}});
+    let long = json!({"description": "x".repeat(201)});
     let cases = vec![
+        ("POST", "/api/v1/tokens".into(), long, 400, "invalid-token"),
         ("PUT", "/api/v1/policies".into(), documents, 400, "invalid-policies"),
         ("GET", "/api/v1/policies?version=99".into(), Value::Null, 404, "no-such-version"),
         ("DELETE", "/v1/policies/none".into(), Value::Null, 404, "no-such-document"),
@@ -75,6 +77,19 @@ fn a_server_with_access_control_names_what_is_wrong() {
     check(cases, |request| {
         request.header("Authorization", &authorization).send(guarded.server.address)
     });
+    Request::new("GET", "/opensearch.xml")
+        .header("Host", "localhost:port")
+        .send(guarded.server.address)
+        .assert_problem(400, "no-public-url");
+}
+
+#[test]
+fn an_identity_provider_without_a_discovery_document_has_failed() {
+    let provider = ApiHost::start();
+    let issuer = format!("openid.issuer={}", provider.url("realm"));
+    let server = Server::start_with(&ServerOptions::set(&[&issuer, "openid.client_id=aeterna"]));
+    let reply = Request::new("POST", "/api/v1/login").send(server.address);
+    reply.assert_problem(502, "identity-provider-failed");
 }
 
 #[test]

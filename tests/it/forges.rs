@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use aws_lc_rs::hmac;
 use serde_json::{Value, json};
 
-use crate::access::{ADMINISTRATOR, Guarded};
+use crate::access::{ADMINISTRATOR, Guarded, signed};
 use crate::credentials::{FIRST, PLAIN, SECRETS, add_password};
 use crate::harness::{Git, GitHost, Ran, Reply, Request, Server, ServerOptions};
 
@@ -336,6 +336,11 @@ fn only_those_to_whom_the_forge_shows_a_repository_find_it() {
     // Without the connection, everyone would find the repository.
     let kept = guarded.cli(ADMINISTRATOR, &["connect", "rm", &url]);
     assert!(kept.stderr.contains("--exclude '*'"), "{kept:?}");
+    let shown = guarded.cli(ADMINISTRATOR, &["connect", "show", &url, "--json"]);
+    let shown: Value = serde_json::from_str(succeeded(&shown)).unwrap();
+    let target = format!("/api/v1/connections/{}", shown["id"].as_str().unwrap());
+    let refused = signed("DELETE", &target, ADMINISTRATOR).send(guarded.server.address);
+    refused.assert_problem(409, "forge-decides");
     let emptied = [&connect[..], &["--exclude", "*"]].concat();
     succeeded(&guarded.cli(ADMINISTRATOR, &emptied));
     soon("it is gone", || guarded.found(ADMINISTRATOR, "plan").is_empty());

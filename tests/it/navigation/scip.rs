@@ -8,7 +8,8 @@ use serde_json::json;
 
 use super::{places, target};
 use crate::harness::{
-    Cluster, Database, Git, POSTGRES, Reply, Request, Server, ServerOptions, TcpProxy, server,
+    Cluster, Database, Git, POSTGRES, Reply, Request, Server, ServerOptions, TcpProxy, connection,
+    server,
 };
 use crate::web::page;
 
@@ -237,4 +238,31 @@ fn every_node_of_a_cluster_answers_with_an_index() {
     let removed = Request::new("DELETE", "/api/v1/repos/owner%2Fshop");
     assert!(removed.send(cluster.nodes[other].http).status < 300);
     cluster.wait_until("the index is removed with its repository", || blocks() == [0]);
+}
+
+#[test]
+fn stored_and_concurrent_uploads_are_limited() {
+    let (git, server) = (shop(), Server::start());
+    server.add(&git.url());
+    let target = format!("{UPLOADS}?commit=main&root=app");
+    let upload = |number: u32| {
+        let tool = ToolInfo { name: format!("indexer-{number}"), version: "1".to_owned() };
+        let metadata = Some(Metadata { tool_info: Some(tool) });
+        let documents = vec![document("main.py", 0, vec![([2, 8, 13], method("Dog"))])];
+        let body = Index { metadata, documents, ..Index::default() }.encode_to_vec();
+        post(&target, &body).send(server.address)
+    };
+    for number in 0..100 {
+        let reply = upload(number);
+        assert_eq!(reply.status, 201, "{}", reply.text());
+    }
+    upload(100).assert_problem(409, "too-many-scip-indexes");
+
+    // The server asks for the body only after it has admitted an upload. These bodies never arrive.
+    let head = format!(
+        "POST {target} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/octet-stream\r\n\
+         Content-Length: 100\r\nExpect: 100-continue\r\n\r\n"
+    );
+    let _open = [(); 2].map(|()| connection(server.address, &head, "100 Continue\r\n\r\n"));
+    upload(0).assert_problem(429, "too-many-uploads");
 }
