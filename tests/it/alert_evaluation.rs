@@ -166,6 +166,7 @@ fn commits_diffs_and_branches_are_reported_once() {
     let added = server.cli(&["repo", "add", &git.url(), "--branch", "*", "--wait"]);
     assert_eq!(added.code, 0, "{added:?}");
     client.create("commits", "type:commit hotfix");
+    client.create("topic", "type:commit hotfix rev:topic");
     client.create("diffs", "type:diff needle");
     client.create("code", "needle");
 
@@ -203,6 +204,8 @@ fn commits_diffs_and_branches_are_reported_once() {
     let large = &client.events("commits", 2)[1];
     assert_eq!(large["total"], 1_000);
     assert_eq!(large["cut"], "Only the newest 1000 commits of the push were searched.");
+    // The events of a push are stored together, so this alert cannot get one later.
+    client.events("topic", 0);
 }
 
 #[test]

@@ -128,7 +128,13 @@ fn refuse_wrong_input(server: &Server) {
 fn apply_the_default(server: &Server) {
     succeed(server, &["set", "save", "mine", "owner/web"]);
     succeed(server, &["set", "default", "mine"]);
-    for query in ["needle", "needle OR thread count:9", "printf(\"x\");", "-repo:api needle"] {
+    for query in [
+        "needle",
+        "needle OR thread count:9",
+        "needle OR count:9",
+        "printf(\"x\");",
+        "-repo:api needle",
+    ] {
         let reply = server.search(query, "");
         assert_eq!(members(&reply, "results"), "web", "{query}");
         let answer = reply.json();
