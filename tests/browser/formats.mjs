@@ -15,7 +15,7 @@ const shop = `${url}/r/owner/shop`;
 async function assertNoBarriers(page) {
   await page.evaluate(axe);
   for (const [colorScheme, width] of [['dark', 390], ['light', 1280]]) {
-    // Without motion, no colour is measured in the midst of a transition.
+    // Reduced motion keeps axe from measuring colours during a transition.
     await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
     await page.setViewportSize({ width, height: 800 });
     const { violations } = await page.evaluate(() => globalThis.axe.run());

@@ -153,7 +153,7 @@ fn each_role_has_its_permissions() {
     let removed = signed("DELETE", target, &developer).send(guarded.server.address);
     removed.assert_problem(403, "not-permitted");
 
-    // An operator reads no code, and the answers do not reveal that there is any.
+    // Operators may not read code, and responses do not reveal that any code exists.
     assert_eq!(guarded.found(&operator, "needle"), Vec::<String>::new());
     guarded.get(&operator, target).assert_problem(404, "repository-not-found");
     assert_eq!(guarded.get(&operator, "/metrics").status, 200);
@@ -356,7 +356,7 @@ fn every_node_of_a_cluster_knows_the_caller_and_the_policies() {
     for node in 0..3 {
         let found = cli(node, ann, &["search", "-l", "needle"]);
         assert_eq!(found.stdout.trim(), "owner/shop:a.txt", "{found:?}");
-        // The owner of the repository checks permissions as well, whichever node forwards the request.
+        // The node that owns the repository checks permissions too, whichever node forwards the request.
         assert_eq!(cli(node, ann, &["repo", "sync", "owner/shop"]).code, 2);
         assert_eq!(cli(node, "aet_0_0", &["search", "needle"]).code, 2);
     }

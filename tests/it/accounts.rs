@@ -7,7 +7,6 @@ use crate::credentials::PLAIN;
 use crate::forges::{Forge, Hook, soon, succeeded};
 use crate::harness::{Server, ServerOptions};
 
-/// Sets the issues that the forge returns for a repository.
 fn set_issues(forge: &Forge, repository: &str, issues: &[Value]) {
     let list = format!("/api/v1/repos/{repository}/issues");
     forge.host.set_answer(&list, Some(json!(issues)));
@@ -102,7 +101,7 @@ fn readers_of_a_repository_find_its_people() {
     let (_, text) = found(&guarded, &ann, "type:any+plan");
     assert!(!text.contains("secret") && !text.contains("mallory"), "{text}");
 
-    // The repository becomes visible to Ann, and is then deleted together with its people.
+    // The repository becomes visible to Ann, and is then deleted together with its users.
     shown_to("acme/secret", &["ann", "bob"]);
     succeeded(&guarded.cli(ADMINISTRATOR, &["connect", "sync", &url, "--wait"]));
     soon("Ann finds everyone", || found(&guarded, &ann, "type:user").0 == everyone);
@@ -151,7 +150,7 @@ fn all_kinds_are_one_list_whatever_its_pages_hold() {
         }
         assert_eq!(seen, names(&all), "pages of {size}");
     }
-    // Conditions that only some kinds of documents support select those kinds.
+    // A filter that only some kinds of documents support restricts the search to those kinds.
     assert_eq!(server.paths("type:any plan label:bug").len(), 5);
     assert_eq!(server.paths("type:any plan lang:text"), ["acme/app:plan.txt"]);
     server.search("type:any lang:text label:bug", "").assert_problem(400, "not-supported-here");

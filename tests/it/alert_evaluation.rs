@@ -66,7 +66,7 @@ impl Client<'_> {
         commit
     }
 
-    /// Waits for this many events and no more, and returns them, the oldest first.
+    /// Waits for `count` events, asserts that there are no more, and returns them, oldest first.
     #[track_caller]
     fn events(&self, alert: &str, count: usize) -> Vec<Value> {
         let mut events = Vec::new();
@@ -366,7 +366,7 @@ fn the_next_owner_of_a_shard_records_the_event() {
     client.create("lines", "needle");
     let before = mirror_manifests(&cluster);
     kill_before_event(&database, &git, client, "first", || {
-        // Cold storage gets the index with the push, but not the mirror.
+        // Cold storage receives the index that contains the push, but not the updated mirror.
         cluster.uploaded(owner);
         cluster.kill(owner);
         let added = mirror_manifests(&cluster).into_iter().filter(|path| !before.contains(path));

@@ -108,7 +108,7 @@ fn an_archived_repository_is_left_out_cloned_without_the_server_and_restored() {
         std::thread::sleep(Duration::from_millis(20));
     }
     assert_eq!(notice(&again.search("needle", "").json()), None);
-    // A second request finds the repository restored, and does not wait.
+    // Restoring a repository that is already restored returns immediately.
     assert_eq!(again.cli(&["repo", "restore", "owner/other", "--wait"]).code, 0);
     let transitions = again.cli(&["repo", "transitions", "owner/shop"]);
     for step in ["ready\tarchiving", "archiving\tarchived", "archived\trestoring"] {
@@ -225,7 +225,7 @@ fn the_last_archive_or_restore_request_survives_a_kill() {
                     std::thread::sleep(Duration::from_millis(random.below(80)));
                 }
             });
-            // The time is random on purpose, so there is no event to wait for.
+            // The kill is meant to happen at a random moment.
             std::thread::sleep(uptime);
             server.kill();
             done += worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));

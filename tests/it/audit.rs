@@ -135,7 +135,7 @@ fn a_changed_record_is_named() {
     let problem = reply.assert_problem(500, "broken-audit");
     assert_eq!(problem["brokenAudit"], shown);
     assert!(guarded.server.log().contains("record 2 was changed"));
-    // Lists continue after an unreadable record.
+    // Listing the log continues past an unreadable record.
     runtime.block_on(async {
         let mut catalog = SqliteConnection::connect(&database).await.unwrap();
         let change = "UPDATE codesearch_audit SET at = 'yesterday' WHERE sequence = 2";

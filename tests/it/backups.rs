@@ -100,7 +100,7 @@ fn a_folder_with_other_files_is_not_taken_for_a_copy() {
     }
     fs::remove_file(&mine).unwrap();
     backups.succeeds(&["backup"]);
-    // The restored bucket has none of the job's own files.
+    // The restored bucket contains none of the backup job's own files.
     fs::remove_file(backups.path("bucket/cluster.json")).unwrap();
     backups.succeeds(&["restore"]);
     let restored = fs::read_dir(backups.path("bucket")).unwrap();
@@ -109,8 +109,8 @@ fn a_folder_with_other_files_is_not_taken_for_a_copy() {
     assert_eq!(names, ["backups", "cluster.json"]);
 }
 
-/// Nodes that start with an empty database create a cluster. Restoring replaces the identity of such a cluster, but not
-/// of one that has data.
+/// Nodes that start with an empty database create a new cluster. A restore may replace that empty cluster, but not a
+/// cluster with data.
 #[test]
 fn only_an_unused_cluster_makes_way_for_a_backup() {
     let backups = Backups::new();

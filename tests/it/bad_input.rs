@@ -124,7 +124,7 @@ fn expired_cursors() {
     assert_eq!(server.cli(&["repo", "sync", "owner/shop", "--wait"]).code, 0);
     let pinned = server.search("common", &format!("&pageSize=10&cursor={cursor}")).json();
     assert_eq!(pinned["results"].as_array().unwrap().len(), 7, "it shows what it was made on");
-    // Previous states of the index are only kept in memory.
+    // A cursor refers to a snapshot of the index, which does not survive a restart.
     assert_eq!(server.stop(), 0);
     let server = Server::start_in(data.path(), &ServerOptions::default());
     server

@@ -172,7 +172,7 @@ fn src_search_streams_what_its_caller_may_find() {
 fn sourcegraphs_queries_find_what_they_do_there() {
     let fixture = Fixture::start();
     for (query, expected) in [
-        // Words form one text, operators are case-insensitive, and qualifiers around alternatives apply to all of them.
+        // Adjacent words form one phrase, operators ignore case, and a qualifier applies to all operands of `or`.
         ("a needle", &["content open:src/a.rs"][..]),
         ("thread needle", &[]),
         ("thread and needle", &["content open:src/a.rs", "content other:b.py"]),
@@ -180,7 +180,7 @@ fn sourcegraphs_queries_find_what_they_do_there() {
         ("(repo:other thread) or that", &["content open:or.txt", "content other:b.py"]),
         ("thread NOT a", &[]),
         ("needle -file:py$", &["content open:src/a.rs"]),
-        // Parentheses that form no group are text.
+        // Parentheses that do not form a group are searched literally.
         ("needle(x: u8)", &["content open:src/a.rs"]),
         ("needle(", &["content open:src/a.rs"]),
         ("patternType:regexp fn needle", &["content open:src/a.rs"]),
@@ -201,7 +201,7 @@ fn sourcegraphs_queries_find_what_they_do_there() {
     ] {
         assert_eq!(fixture.found(query), expected, "{query}");
     }
-    // Unsupported filters cause an error instead of other results.
+    // Unsupported filters cause an error instead of being ignored.
     for query in [
         "type:diff after:someday needle",
         "author:ann needle",
@@ -396,7 +396,7 @@ fn files_are_streamed_to_zoekts_clients_while_the_search_runs() {
     server.add(&git.url());
 
     let runtime = Runtime::new().unwrap();
-    // With small windows, the server has to keep what the client does not read.
+    // Small HTTP/2 flow-control windows make the server buffer the results that the client has not read.
     let endpoint = Endpoint::from_shared(server.url()).unwrap();
     let endpoint =
         endpoint.initial_stream_window_size(1 << 16).initial_connection_window_size(1 << 16);

@@ -99,7 +99,7 @@ fn shells_complete_names_of_repositories_and_nodes() {
 #[test]
 fn completion_is_silent_and_quick_without_an_answer() {
     let refusing = ApiHost::start();
-    // The system accepts connections to this listener, but nothing answers.
+    // The kernel accepts connections to this listener, but nothing responds.
     let mute = TcpListener::bind("127.0.0.1:0").unwrap();
     let mute = format!("http://{}", mute.local_addr().unwrap());
     for server in [refusing.url(""), mute, "nonsense".to_owned()] {
@@ -228,7 +228,7 @@ fn commands_say_what_is_missing() {
     let missing = format!("{data}/nothing");
     let arguments = vec!["--index".to_owned(), missing.clone()];
     let server = Server::start_with(&ServerOptions { arguments, ..ServerOptions::default() });
-    // The example search is printed once every repository was tried.
+    // The server prints an example search after it has tried to index every repository.
     assert!(server.next_line(Duration::from_secs(60)).is_some());
     let log = server.log();
     assert!(log.contains(&format!("cannot index {missing}: no such folder")), "{log}");

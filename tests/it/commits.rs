@@ -79,7 +79,7 @@ fn id(git: &Git, revision: &str) -> String {
     git.git(&["rev-parse", &format!("{revision}^{{commit}}")]).trim().to_owned()
 }
 
-/// Collects a field of all pages, with two entries on each.
+/// Reads all pages with a page size of two, and collects the entries of `field`.
 fn paged(server: &Server, target: &str, field: &str) -> Vec<Value> {
     let (mut all, mut offset) = (Vec::new(), Some(0));
     while let Some(at) = offset {

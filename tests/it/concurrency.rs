@@ -31,8 +31,8 @@ fn write_all(git: &Git, generation: usize) {
     git.commit(&format!("state {generation}"));
 }
 
-/// Checks that all files have the same generation, as in every commit. Missing files or two generations would mean that
-/// the answer mixes two states.
+/// Checks that a search returns all files with the same generation number. Each commit writes one number to all files,
+/// so anything else means that the response mixes two commits.
 fn check(server: &Server) -> usize {
     let answer = server.search("state_ lang:rust", "&pageSize=1000").json();
     let results = answer["results"].as_array().unwrap();
@@ -179,7 +179,6 @@ pub fn metric(server: &Server, name: &str) -> u64 {
     line.map_or(0, |value| value.parse().unwrap())
 }
 
-/// Waits until a condition holds, and fails after a minute.
 pub fn wait_until(holds: impl Fn() -> bool) {
     let until = Instant::now() + Duration::from_secs(60);
     while !holds() {
@@ -305,7 +304,7 @@ fn others_are_answered_while_a_large_file_is_written_as_json() {
     assert!(longest < whole / 2, "{longest:?} of {whole:?}");
 }
 
-/// Creates a repository whose lines have many beginnings of a match of [`long_search`], but no end.
+/// Creates a repository in which the pattern of [`long_search`] starts to match often, but never matches fully.
 pub fn log_repository() -> Git {
     let words = ["request", "response", "timeout", "upstream", "retry", "cache", "miss", "queue"];
     let mut random = Random::new(1);

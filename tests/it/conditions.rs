@@ -113,7 +113,7 @@ fn a_store_without_conditional_writes_is_refused_and_left_unchanged() {
     assert!(is_refused(&founder), "{founder:?}");
     assert_eq!(store.objects(), BTreeMap::new());
 
-    // The claim of a cluster that was created there earlier.
+    // The object that marks the bucket as belonging to an existing cluster.
     let claim = serde_json::json!({
         "format": 1, "cluster": "01a2a084-a235-7771-ae9b-dec930bd743d", "shards": 32, "founder": 7,
         "founder_name": "two", "made_at": "2026-12-01T00:00:00Z",

@@ -17,7 +17,7 @@ const REPOSITORIES: usize = 3;
 const FILES: usize = 40;
 /// Maximum time in milliseconds between the start of a server and its kill.
 const MAX_UPTIME: u64 = 700;
-/// One kill in this many hits a server before it listens.
+/// Every nth kill happens before the server listens.
 const EARLY_EVERY: u64 = 5;
 
 fn number(name: &str, otherwise: u64) -> u64 {
@@ -41,7 +41,7 @@ struct Subject {
     generation: u64,
     /// Every commit, oldest first.
     commits: Vec<String>,
-    /// Position of the newest commit that an acknowledged sync or add covers.
+    /// Index in `commits` of the newest commit that an acknowledged sync or add includes.
     acknowledged: usize,
 }
 
@@ -218,7 +218,7 @@ fn a_killed_server_continues_and_finds_what_a_fresh_one_does() {
         let uptime = Duration::from_millis(random.below(MAX_UPTIME));
         std::thread::scope(|scope| {
             let worker = scope.spawn(|| work(&mut subjects, &mut random, address));
-            // The time is random on purpose, so there is no event to wait for.
+            // The kill is meant to happen at a random moment.
             std::thread::sleep(uptime);
             server.kill();
             done += worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
@@ -278,7 +278,7 @@ fn compare_with_fresh(server: &Server, subjects: &[Subject], repositories: &[Val
     assert_eq!(answers(server), answers(&fresh));
 }
 
-/// Checks that no mirrors are left over. Those of removed repositories are deleted in the background.
+/// Checks that only the expected mirrors remain. Mirrors of removed repositories are deleted in the background.
 fn check_mirrors(data: &Path, expected: &[String]) {
     let deadline = Instant::now() + SETTLED;
     while mirrors(data) != expected {

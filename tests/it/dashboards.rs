@@ -109,7 +109,7 @@ fn every_panel_shows_something() {
         for node in 0..2 {
             assert_eq!(cluster.search(node, "plan", "").status, 200);
             assert_eq!(cluster.search(node, "/(/", "").status, 400);
-            // One of the nodes is not the owner and has to forward.
+            // One of the nodes does not own the repository, and has to forward the request.
             for number in 0..gits.len() {
                 let file = format!("/api/v1/repos/owner%2Fapp{number}/file?path=plan.txt");
                 assert_eq!(cluster.get(node, &file).status, 200, "{file}");

@@ -93,7 +93,7 @@ fn two_servers_do_not_share_a_folder_whatever_its_name() {
     assert_eq!(server.paths("needle"), ["owner/shop:a.txt"]);
     assert_eq!(server.stop(), 0);
 
-    // Without its mark, a former server's folder can be reused, but only once its mirrors are removed.
+    // Another server's folder can be reused after both its marker file and its mirrors are removed.
     fs::remove_file(place("mirrors").join(MARK)).unwrap();
     refused(&two, &[&with("mirrors")], &["knows none of its 1 repositories"]);
     assert!(place("mirrors").join(&id).is_dir());

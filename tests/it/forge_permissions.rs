@@ -1,5 +1,5 @@
-//! Tests of private repositories whose readers the forge decides, and of repositories that are deleted and created
-//! again.
+//! Tests of private repositories whose permissions come from a forge, and of repositories that are deleted and
+//! recreated.
 
 use serde_json::{Value, json};
 
@@ -79,7 +79,7 @@ fn an_option_that_is_not_named_keeps_its_value() {
     assert!(shown.contains("those of the forge"), "{shown}");
     let filter = json!({"exclude": ["old-*"], "noForks": true, "maxMegabytes": 9});
     assert_eq!(fixture.shown()["filter"], filter);
-    // Commands of the last release always send `policies`.
+    // The CLI of the previous release always sends `policies` as the source of permissions.
     let url = fixture.forge.url();
     let body = json!({"url": url, "filter": {"issues": true}, "permissions": "policies"});
     let request = signed("POST", "/api/v1/connections", ADMINISTRATOR);
@@ -128,7 +128,7 @@ fn a_private_repository_is_hidden_whatever_leads_to_it() {
     fixture.forge.host.set_answer("/api/v1/repositories/2", None);
     fixture.forge.has(std::slice::from_ref(&other));
     fixture.sync();
-    // The copy was added by hand, and stays.
+    // `copy/app` was added manually, so it is not removed.
     soon("it is gone", || fixture.found(ADMINISTRATOR) == ["acme/other", "copy/app"]);
     soon("nobody finds the copy", || fixture.found(&fixture.ann) == ["acme/other"]);
     assert!(fixture.found(&fixture.bob).is_empty());

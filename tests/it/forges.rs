@@ -37,7 +37,7 @@ impl Forge {
         })
     }
 
-    /// Sets the repositories that the forge returns, in lists and one by one.
+    /// Sets the repositories that the forge returns, both in lists and individually.
     pub(crate) fn has(&self, all: &[Value]) {
         let list = json!({"ok": true, "data": all});
         self.host.set_answer("/api/v1/repos/search", Some(list));
@@ -147,7 +147,7 @@ fn a_forge_below_a_path_of_its_server_is_found_there() {
     has("acme/shop");
     succeeded(&server.cli(&["connect", "sync", &url, "--wait"]));
     soon("it has its new name", || server.paths("plan") == ["acme/shop:plan.txt"]);
-    // There is no forge at other paths of the server.
+    // The host serves no forge API below other paths.
     let refused = server.cli(&["connect", &forge.host.url("other/acme")]);
     assert!(refused.code != 0 && refused.stderr.contains("no such owner"), "{refused:?}");
 }

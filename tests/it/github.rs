@@ -37,7 +37,7 @@ pub fn connected(api: &ApiHost) -> (Forge, Server) {
     (git, server)
 }
 
-/// Sends a webhook message about an issue, signed as GitHub does.
+/// Sends a webhook message about an issue, with GitHub's signature header.
 pub fn send_webhook(server: &Server, api: &ApiHost, body: &str) {
     let shown = server.cli(&["connect", "show", &api.url("acme"), "--json"]);
     let shown: Value = serde_json::from_str(succeeded(&shown)).unwrap();

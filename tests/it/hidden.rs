@@ -21,7 +21,7 @@ const MERGED: usize = 8;
 const POLICY: &str = "forbid (principal, action, resource is CodeSearch::Repository)
     when { resource.owner == \"secret\" } unless { principal.name == \"ina\" };";
 
-/// Searches. Only the hidden repository contains `qzxvv`, and `/qzx.*wvk/` needs some of its trigrams.
+/// Only the hidden repository contains `qzxvv`, and `/qzx.*wvk/` needs some of its trigrams.
 const QUERIES: [&str; 14] = [
     "needle",
     "bulk",
@@ -142,7 +142,7 @@ impl World {
         answer["explain"]["segments"].as_u64().unwrap()
     }
 
-    /// Sends every request of the table as Ann and as Lea, and returns the answers.
+    /// Sends every request of `routes::ASKED` as Ann and as Lea, and returns the responses.
     fn answers(&self) -> Vec<(String, String)> {
         let mut answers = Vec::new();
         for (method, route, rest, body) in ASKED {
@@ -169,7 +169,7 @@ fn shown(forge: &Forge) -> Value {
     shown
 }
 
-/// Returns the requests for one line of the table.
+/// Expands the placeholders in one row of `routes::ASKED`.
 fn variants(target: &str, body: &str, url: &str) -> Vec<(String, String)> {
     let mut all = vec![(target.to_owned(), body.to_owned())];
     let mut replace = |place: &str, values: &[&str]| {
@@ -283,7 +283,7 @@ fn answers_do_not_depend_on_a_hidden_repository() {
     let without = world.answers();
     world.hide_on(&forge);
     world.add(&world.secret, "secret/plans");
-    // After the merge, the hidden text shares a segment with all others, and a unit with some.
+    // After the merge, the hidden repository shares a segment with all other repositories.
     let until = Instant::now() + PATIENCE;
     while world.segments() > 1 {
         assert!(Instant::now() < until, "nothing was merged");
@@ -305,7 +305,7 @@ fn adding_reveals_only_that_a_name_or_url_is_taken() {
             world.send("GET", "/api/v1/repos/secret%2Fplans/events", "", ADMINISTRATOR).text(),
         )
     };
-    // An event is recorded after the state that it reports.
+    // Events are recorded shortly after the change of state that they report.
     wait_until(|| ["symbols-ready", "history-ready"].iter().all(|kind| shown().1.contains(kind)));
     let before = shown();
     let (taken, other) = (world.secret.url(), world.visible[0].url());
@@ -326,7 +326,7 @@ fn adding_reveals_only_that_a_name_or_url_is_taken() {
     assert!(!problem["detail"].as_str().unwrap().contains(&taken), "{problem}");
     assert_eq!(shown(), before, "nothing has changed");
 
-    // Callers who may find the repository get it.
+    // Callers who may find the repository receive it in the response.
     let ina = world.guarded.token("default", "ina", "lead");
     let found = add(json!({"url": taken}), &ina);
     assert_eq!((found.status, &found.json()["name"]), (202, &json!("secret/plans")));

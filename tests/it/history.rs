@@ -42,7 +42,7 @@ fn eventually<T>(attempt: impl Fn() -> Option<T>) -> T {
     result.into_inner().unwrap()
 }
 
-/// Returns `None` while a history is being read, or if the cursor has expired as a shard has moved.
+/// Returns `None` while a history is being indexed, or if a shard has moved and the cursor has expired.
 fn complete(reply: &Reply) -> Option<Value> {
     (reply.status != 410).then(|| answer(reply)).filter(|answer| answer["complete"] == true)
 }
@@ -59,7 +59,7 @@ fn commits(git: &Git, arguments: &[&str]) -> Vec<String> {
     git.git(&[&["log", "--format=%H"], arguments].concat()).lines().map(str::to_owned).collect()
 }
 
-/// Returns the changed files of `git log`, as [`found`] does.
+/// Returns the changed files of `git log`, in the format of [`found`].
 fn changes(git: &Git, arguments: &[&str]) -> BTreeSet<String> {
     let log =
         git.git(&[&["log", "--format=@%H", "--name-only", "--find-renames"], arguments].concat());

@@ -288,7 +288,7 @@ fn zoekts_clients_list_repositories() {
     let branch = json!({"Name": "main", "Version": repository["revisions"][0]["commit"]});
     assert_eq!((&found["Branches"], &found["HasSymbols"]), (&json!([branch]), &json!(true)));
     assert_eq!(entry["IndexMetadata"]["IndexTime"], repository["indexedAt"], "{all}");
-    // The answer has every field that Go clients may read.
+    // The response has every field that Zoekt's Go clients may read.
     let names = |value: &Value| value.as_object().unwrap().len();
     let counts = [found, &entry["IndexMetadata"], &entry["Stats"]].map(names);
     assert_eq!(counts, [17, 8, 8], "{entry}");
@@ -307,8 +307,8 @@ fn zoekts_clients_list_repositories() {
     }
 }
 
-/// `curl -d` sends the content type of forms, and other clients send none. Pages of other sites could send the same
-/// requests.
+/// `curl -d` sends the content type of forms, and other clients send none. Browsers allow such requests across sites,
+/// so the server must check their origin.
 #[test]
 fn zoekts_clients_need_no_content_type_and_other_sites_are_refused() {
     let server = Server::start();

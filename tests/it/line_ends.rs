@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{Git, Request, Server, escape};
 
-/// Lines of the files. One of them contains a carriage return.
+/// The second line contains a carriage return that is not a line break.
 const LINES: [&str; 3] = ["int alpha = 1;", "int be\rta = 2;", "return x"];
 const BOTH: &[&str] = &["unix.c", "windows.c"];
 
@@ -73,7 +73,7 @@ fn every_interface_finds_text_whichever_line_ends_it_has() {
         }
     }
 
-    // Pages show both files alike.
+    // The web UI renders both files identically.
     let both = |target: &dyn Fn(&str) -> String| {
         BOTH.iter()
             .map(|name| {

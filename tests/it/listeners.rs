@@ -199,7 +199,7 @@ fn beyond_loopback_the_api_needs_tls_or_a_proxy() {
     }
 }
 
-/// Checks that the server closes a connection on which nothing more is sent.
+/// Checks that the server closes a connection that stays idle after `sent`.
 #[track_caller]
 fn assert_closed(address: SocketAddr, sent: &[u8]) {
     let mut silent = TcpStream::connect(address).unwrap();
@@ -263,7 +263,6 @@ fn probes_and_metrics_have_a_listener_that_names_nobody_and_serves_nothing_else(
 
 #[test]
 fn probes_work_while_a_node_waits_for_its_database() {
-    // A database that closes all connections, and a gossip address that belongs to this test.
     let database = TcpProxy::to(free_address());
     database.cut();
     let seed = UdpSocket::bind("127.0.0.1:0").unwrap();

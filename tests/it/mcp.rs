@@ -23,7 +23,6 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// Connects over HTTP, with or without a token.
     pub fn over_http(server: &Server, token: Option<&str>) -> Self {
         let runtime = Runtime::new().unwrap();
         let config = StreamableHttpClientTransportConfig::with_uri(format!("{}/mcp", server.url()));
@@ -50,7 +49,6 @@ impl Agent {
         Self { runtime, client, _command: Some(command) }
     }
 
-    /// Calls a tool, and returns its text or its error.
     pub fn call(&self, tool: &str, arguments: &Value) -> Result<String, String> {
         let arguments = arguments.as_object().unwrap().clone();
         let request = CallToolRequestParams::new(tool.to_owned()).with_arguments(arguments);
@@ -353,7 +351,6 @@ fn agents_have_the_permissions_of_their_token() {
     }
 }
 
-/// Returns the first message of a client.
 fn initialize() -> Value {
     json!({"jsonrpc": "2.0", "id": 1, "method": "initialize", "params": {
         "protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": {"name": "test", "version": "1"},

@@ -259,7 +259,7 @@ fn a_query_without_results_is_corrected_and_run() {
     ] {
         assert!(answer.starts_with("Nothing found.") && answer.ends_with(repository), "{answer}");
     }
-    // `rm NOT rf` would find nothing.
+    // Reading `-rf` as a negation would find nothing.
     let answer = shop.search("rm -rf");
     assert!(answer.contains("2:rm -rf") && !answer.contains("try:"), "{answer}");
     let stray = shop.agent.call("references", &json!({"name": "mode", "filter": "(repo:shop"}));

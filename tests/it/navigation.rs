@@ -61,7 +61,7 @@ fn library() -> Git {
     Git::with_files("library", &[("go.mod", module), ("text/text.go", text)])
 }
 
-/// Returns the target of a lookup in `owner/shop`. `position` is a path with further parameters.
+/// Returns the request URL of a lookup in `owner/shop`. `position` is a file path followed by query parameters.
 fn target(lookup: &str, position: &str) -> String {
     format!("/api/v1/{lookup}?repo=owner/shop&path={position}")
 }

@@ -54,7 +54,7 @@ fn a_second_server_does_not_use_the_database_of_a_running_one() {
     assert!(begun.elapsed() < AT_ONCE, "{:?}", begun.elapsed());
     shared.refuses(&two, &one);
 
-    // The first server stays away, so another one can take over the database after a while.
+    // The first server is not restarted, so another server can take over the database after a timeout.
     first.kill();
     let mut second = Server::start_in(&two, &shared.options);
     shared.refuses(&one, &two);

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::harness::{Cluster, Git, Server, escape};
 use crate::routing::assert_same_pages;
 
-/// So small that the large repository has several parts, and each small one has one.
+/// With this part size, the large repository is split and the small repositories are not.
 const SETTINGS: [&str; 2] = ["cluster.part_bytes=16384", "cluster.heartbeat_timeout_seconds=3"];
 const FILES: usize = 60;
 

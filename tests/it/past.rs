@@ -91,7 +91,7 @@ fn any_readable_commit_is_searched_as_git_grep_does() {
     assert_eq!(found(get, "repo:shop content:cart_"), today);
     assert_eq!(server.paths("cart_10"), Vec::<String>::new());
 
-    // A file that has not changed since is linked at the commit too.
+    // Links point to the searched commit even if the file has not changed since.
     let first = git.git(&["rev-parse", "--short=12", "v1~1"]);
     let page = server.get("/search?q=repo:shop+rev:v1~1+echo").text();
     assert!(page.contains(&format!("/-/file/run.sh?rev={}", first.trim())), "{page}");

@@ -58,8 +58,8 @@ fn a_dry_run_shows_what_would_change() {
     assert_eq!(versions.stdout, "", "nothing was stored");
 }
 
-/// The requests are those of OPAL 0.9.9's client for a git repository with three files, and for a later commit that
-/// adds one, breaks one and removes one.
+/// Replays the requests of OPAL 0.9.9's client for a git repository with three files, and for a later commit that adds
+/// a file, breaks another and removes a third.
 #[test]
 fn opal_keeps_the_policies_as_they_are_in_git() {
     let guarded = Guarded::start();

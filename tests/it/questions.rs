@@ -53,7 +53,7 @@ fn without_related(mut answer: Value) -> Value {
     answer
 }
 
-/// Runs `aeterna search` on a pseudo-terminal, which gets both of its outputs.
+/// Runs `aeterna search` with stdout and stderr on a pseudo-terminal.
 fn on_terminal(server: &Server, arguments: &str) -> Ran {
     let line = format!("'{}' search --color never {arguments}", binary().display());
     let mut script = Command::new("script");
@@ -198,7 +198,7 @@ fn a_request_with_related_results_counts_as_one_search() {
     for (query, mode) in [(FEW, ""), (FEW, ""), (QUESTION, ""), (QUESTION, "&mode=question")] {
         assert!(server.search(query, mode).json().get("related").is_some());
     }
-    // A read marks the end: once it is saved, so are the searches before it.
+    // Usage is saved in order: once this file read is counted, the earlier searches are too.
     assert_eq!(server.get("/api/v1/repos/owner%2Fclock/file?path=NOTES.md").status, 200);
     let until = Instant::now() + SETTLED;
     let usage = loop {

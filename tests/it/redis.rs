@@ -182,7 +182,7 @@ fn permissions_are_known_after_a_restart() {
     let hits =
         |server: &Server| lookups(&get(server, "/metrics", ADMINISTRATOR).text(), "visible-set")[0];
     let until = Instant::now() + WAIT;
-    // Background indexing changes the state of the shards, and so the keys.
+    // Background indexing changes the state of the shards, and with it the cache keys.
     while hits(&server) == 0 {
         assert!(Instant::now() < until, "{:?}", redis.keys());
         assert_eq!(get(&server, &target, &ann).json()["results"].as_array().unwrap().len(), 2);
@@ -331,7 +331,7 @@ fn nodes_of_a_cluster_cache_their_parts() {
     let hits = || -> u64 {
         (0..3).map(|node| lookups(&cluster.get(node, "/metrics").text(), "first-page")[0]).sum()
     };
-    // The cached parts suffice for some of these page sizes, but not for all.
+    // The cached results of the nodes are enough for only some of these page sizes.
     for size in [1, 7, 50, 119, 120, 200] {
         let parameters = format!("&pageSize={size}&facets={}", size % 2 == 0);
         let all: Vec<Value> =
@@ -343,7 +343,7 @@ fn nodes_of_a_cluster_cache_their_parts() {
     }
     assert!(hits() > 20, "{}", hits());
 
-    // All nodes search at once, and must not wait for each other in a circle.
+    // All nodes search at once, and must not deadlock.
     let began = Instant::now();
     let search = |node| {
         for word in 0..10 {
@@ -359,7 +359,7 @@ fn nodes_of_a_cluster_cache_their_parts() {
     });
     assert!(began.elapsed() < WAIT, "{:?}", began.elapsed());
 
-    // Further pages follow a cached one.
+    // The cursor of a cached page leads to the remaining pages.
     let mut found = Vec::new();
     let mut parameters = "&pageSize=25".to_owned();
     loop {

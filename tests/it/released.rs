@@ -84,7 +84,7 @@ fn answer(reply: &Reply) -> Value {
     answer
 }
 
-/// The order does not count, because ranking may change between versions.
+/// Ranking may change between versions, so results are compared regardless of order.
 fn sort_paths(answer: &mut Value) {
     let paths = answer["paths"].as_array_mut().unwrap();
     paths.sort_by(|a, b| a.as_str().cmp(&b.as_str()));
@@ -117,7 +117,7 @@ fn servers_open_the_data_of_released_versions() {
         };
         assert_eq!(cli(&["audit", "verify"]).trim(), release.text("audit").unwrap());
         assert!(cli(&["credential", "list"]).contains("git.example.com"));
-        // New records continue the chain.
+        // New audit records continue the existing hash chain.
         cli(&["token", "create", "for a test"]);
         let verified = cli(&["audit", "verify"]);
         assert!(verified.starts_with("records 1 to 6 are intact"), "{verified}");

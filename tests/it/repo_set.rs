@@ -82,7 +82,7 @@ fn the_web_form_changes_a_repository_too() {
     });
 }
 
-/// The change needs the permissions for removing and adding repositories, which would have the same result.
+/// A change is equivalent to removing the repository and adding it again, so it needs both permissions.
 #[test]
 fn only_those_who_may_add_and_remove_repositories_change_them() {
     let (git, guarded) = (with_branches(), Guarded::start_with(&["git.allow_local_paths=true"]));

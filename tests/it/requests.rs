@@ -1,4 +1,4 @@
-//! Tests of requests for repositories: they are made, approved and searched, and stay private.
+//! Tests of requests to add a repository: their creation, approval and privacy.
 
 use std::time::{Duration, Instant};
 
@@ -83,7 +83,6 @@ pub fn wait_until(what: &str, holds: impl Fn() -> bool) {
     let until = Instant::now() + PATIENCE;
     while !holds() {
         assert!(Instant::now() < until, "not {what}");
-        // There is no event to wait for.
         std::thread::sleep(Duration::from_millis(20));
     }
 }

@@ -53,7 +53,7 @@ fn memory(pid: u64) -> u64 {
     line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() << 10
 }
 
-/// Sends a search and reads a little of its answer.
+/// Sends a search and reads only the start of the response.
 fn begun(cluster: &Cluster, node: usize, target: &str) -> (TcpStream, Vec<u8>) {
     let mut client = TcpStream::connect(cluster.nodes[node].http).unwrap();
     client.set_read_timeout(Some(PATIENCE)).unwrap();

@@ -49,7 +49,7 @@ fn sets_and_saved_searches_work_without_sign_in() {
     save_searches(&server);
     use_the_pages(&server);
 
-    // Neither the cache nor a cursor serves former members.
+    // Neither the cache nor a cursor returns results from repositories that were removed from a set.
     let first = server.search("set:both needle", "&pageSize=1").json();
     let cursor = format!("&pageSize=1&cursor={}", escape(first["nextCursor"].as_str().unwrap()));
     assert_eq!(server.search("set:both needle", &cursor).status, 200);
@@ -266,7 +266,7 @@ fn sets_reveal_and_grant_nothing() {
     get(&ben, "search?q=set:team").assert_problem(400, "ambiguous-name");
     assert_eq!(found(&ben, "set:@cy/team+needle"), "web");
 
-    // Only those who may change policies change a set that a policy names.
+    // Changing a set that a policy refers to needs the permission to change policies.
     save(&ann, "closed", &["owner/web"], json!({})).assert_problem(403, "not-permitted");
     ask(&ann, "DELETE", "sets/closed", Value::Null).assert_problem(403, "not-permitted");
     let administrator = guarded.token("default", "root", "administrator");

@@ -74,7 +74,8 @@ fn qualifiers_that_match_nothing_are_named() {
     let ran = server.cli(&["search", "repo:other/click getUser"]);
     assert_eq!(ran.code, 1);
     assert!(ran.stderr.contains("  try: repo:owner/click getUser\n"), "{ran:?}");
-    // No rewrite is suggested if it would find nothing either, and no alert names a qualifier that matches something.
+    // A rewrite is not suggested if it would find nothing either. A qualifier that matches something is not reported as
+    // the cause.
     let answer = server.search("repo:other/click path:src nowhere", "").json();
     let alerts = answer["alerts"].as_array().unwrap();
     assert_eq!((alerts.len(), &alerts[0]["rewrite"]), (1, &Value::Null), "{answer}");

@@ -1,4 +1,4 @@
-//! Tests of `aeterna serve`: its start, its output and its end.
+//! Tests of `aeterna serve`: startup, output and shutdown.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

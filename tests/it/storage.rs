@@ -46,7 +46,7 @@ fn an_audit_finds_what_is_broken_and_what_is_garbage() {
     let exists = |part: &str| !files(&cold, part).is_empty();
     cluster.uploaded(0);
     cluster.wait_until("there", || exists(".bundle.") && exists(".segment."));
-    // Verification can run while the cluster does.
+    // Verification works while the cluster is running.
     let running = verify(&cold, &["--full"]);
     assert_eq!(running.code, 0, "{running:?}");
     assert!(running.stdout.contains("nothing is missing or damaged"), "{running:?}");
@@ -58,7 +58,7 @@ fn an_audit_finds_what_is_broken_and_what_is_garbage() {
     assert_eq!((&report["mirrors"], &report["full"]), (&Value::from(1), &Value::from(true)));
     assert!(report["shards"].as_u64() >= Some(1) && report["files"].as_u64() > Some(4), "{report}");
 
-    // One changed byte, which the size does not reveal.
+    // Changes one byte, which a check of the file size cannot detect.
     let segment = files(&cold, ".segment.").remove(0);
     let good = std::fs::read(&segment).unwrap();
     let mut bad = good.clone();
@@ -162,7 +162,7 @@ fn a_node_whose_disk_is_nearly_full_answers_and_fetches_nothing() {
     assert!(waiting["indexedAt"].is_null() && waiting["progress"].is_null(), "{waiting}");
     assert_eq!(cluster.stop(), 0);
 
-    // With free space, the node continues.
+    // With a higher limit on disk usage, the node resumes indexing.
     let cluster =
         Cluster::start_in(folder.path().to_owned(), 1, &["indexing.disk_critical_percent=100"]);
     cluster.settled(0, 1);

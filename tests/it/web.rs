@@ -1,4 +1,4 @@
-//! Tests of the web UI: pages without JavaScript here, and journeys in a real browser in a submodule.
+//! Tests of the web UI. This module checks pages without JavaScript; `journeys` uses a real browser.
 
 mod base_path;
 mod commits;
@@ -87,7 +87,6 @@ fn a_wrong_query_is_marked_in_place() {
     let reply = page(server.address, "/search?q=x+lang%3Arustt");
     assert_eq!(reply.status, 400);
     assert_has(&reply, &["x lang:<em>rustt</em>", "href=\"/search?q=x%20lang%3ARust\""]);
-    // An empty server suggests the first step.
     assert_has(&page(server.address, "/"), &["Add a repository"]);
     let expired = page(server.address, "/search?q=x&cursor=abc");
     assert_eq!(expired.status, 400, "{}", expired.text());

@@ -10,7 +10,7 @@ use crate::harness::{Reply, Request, Server, ServerOptions, escape};
 const PUSH: &str = r#"{"ref":"refs/heads/main","repository":{"id":1}}"#;
 const JSON: &str = "application/json";
 const FORM: &str = "application/x-www-form-urlencoded";
-/// Largest message of GitHub, in bytes.
+/// GitHub's limit on the size of a webhook message, in bytes.
 const LARGEST: usize = 25_000_000;
 
 /// A server that is connected to a forge with one repository, and the secret for signatures.

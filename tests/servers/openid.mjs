@@ -37,7 +37,7 @@ const configuration = {
   ],
   scopes: ['openid', 'offline_access', 'groups'],
   claims: { openid: ['sub'], groups: ['groups'], email: ['email', 'email_verified'] },
-  // Claims in ID tokens, as most providers have them, and not only at the userinfo endpoint.
+  // Like most providers, put claims in ID tokens as well as at the userinfo endpoint.
   conformIdTokenClaims: false,
   findAccount: (_, name) => ({
     accountId: name,

@@ -41,7 +41,7 @@ fn nodes_answer_and_restore_while_the_database_is_away() {
         let ready = cluster.get(node, "/readyz");
         assert_eq!(ready.status, 200, "{}", ready.text());
         assert_eq!(found(&ask(&cluster, node)), wanted);
-        // Only the number of repositories is missing, because it comes from the database.
+        // The metrics lack only the number of repositories, which comes from the database.
         let metrics = cluster.get(node, "/metrics");
         assert_eq!(metrics.status, 200, "{}", metrics.text());
         assert!(
@@ -86,7 +86,7 @@ fn nodes_answer_and_restore_while_the_database_is_away() {
     let last = status.get("lastFailure").map(ToString::to_string).unwrap_or_default();
     assert!(!last.contains("Activate"), "that it waits is no failure: {last}");
 
-    // A node that starts now waits, and names the reason.
+    // A node that starts during the outage waits, and reports why.
     cluster.begin_again(victim, &free_address().to_string());
     let http = cluster.nodes[victim].http;
     cluster.wait_until("waiting", || {

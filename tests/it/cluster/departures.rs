@@ -10,7 +10,7 @@ fn voters(status: &Value) -> Vec<String> {
     voters.map(|name| name.as_str().unwrap().to_owned()).collect()
 }
 
-/// Stops nodes at the same time. The others need a leader to remove them from the group.
+/// Stops several nodes at once. The remaining nodes need a leader to remove them from the Raft group.
 fn leave(cluster: &mut Cluster, leaving: &[usize], witness: usize) {
     leaving.iter().for_each(|node| cluster.signal(*node, "-TERM"));
     for node in leaving {

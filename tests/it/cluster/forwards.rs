@@ -91,7 +91,7 @@ fn large_files_come_through_any_node() {
         assert!(answer.body.len() > 6 * zeros.len());
     }
     assert!(answers[0].body == answers[1].body, "the node that forwards changes the answer");
-    // The answer for a small file has its length, and errors are those of the owner.
+    // The response for a small file has a `Content-Length`, and the owner's errors are passed on.
     assert!(cluster.get(via, &format!("{file}a.txt")).header("content-length").is_some());
     cluster.get(via, &format!("{file}nothing")).assert_problem(404, "path-not-found");
 }

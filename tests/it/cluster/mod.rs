@@ -33,7 +33,7 @@ fn repositories(count: usize) -> Vec<Git> {
     (0..count).map(repository).collect()
 }
 
-/// Moves the shard of a repository to a node, because the initial placement is random.
+/// Moves the shard of a repository to a node. Tests cannot rely on the initial placement of shards.
 pub fn give(cluster: &Cluster, via: usize, repository: &str, node: usize) {
     let about = cluster.get(via, &format!("/api/v1/repos/{}", escape(repository))).json();
     let (shard, name) = (about["shard"].to_string(), cluster.nodes[node].name.clone());
@@ -108,7 +108,6 @@ fn any_node_answers_and_a_killed_one_is_replaced() {
     let definitions = ask(1, "sym:needle_3 count:all");
     assert_eq!(definitions["results"][0]["repository"], "owner/repository3", "{definitions}");
 
-    // Kills the owner of the first repository.
     cluster.wait_for_backups(repositories.len());
     let victim = cluster.owner_of(0, "owner/repository0");
     let via = (victim + 1) % 3;
@@ -253,7 +252,7 @@ fn a_search_follows_the_shards_of_a_silent_node_to_their_new_owners() {
     }
     let paused = cluster.owner_of(0, "owner/repository0");
     cluster.signal(paused, "-STOP");
-    // One of the others is the new owner, but did not have the shard when the search began.
+    // One of the two remaining nodes becomes the owner, but did not have the shard when its search began.
     std::thread::scope(|scope| {
         for via in (0..3).filter(|node| *node != paused) {
             let cluster = &cluster;

@@ -41,7 +41,7 @@ fn owned_by(shards: &[Value], node: &str) -> usize {
     shards.iter().filter(|shard| shard["owner"] == node).count()
 }
 
-/// Waits until every shard is served and the owners are as wanted.
+/// Waits until every shard is served and `wanted` accepts the list of shards.
 fn until_owners(cluster: &Cluster, via: usize, what: &str, wanted: impl Fn(&[Value]) -> bool) {
     cluster.wait_for(via, what, |status| {
         let shards = shards(cluster, via);
@@ -76,7 +76,7 @@ fn shards_are_moved_pinned_and_balanced() {
         assert_eq!(moved.code, 0, "{moved:?} {shard}");
     }
     until_owners(&cluster, 2, "all on one node", |shards| owned_by(shards, "node-1") == 12);
-    // Each node plans with the sizes that it has received, and the test asks two nodes.
+    // The test compares the plans of two nodes, so both must have received the same shard sizes.
     cluster.wait_until("of one mind", || shards(&cluster, 0) == shards(&cluster, 1));
     let moves = 12 - owned_by(&first, "node-1") as u64;
     assert_eq!(epochs(&shards(&cluster, 2)), epochs(&first) + moves);
@@ -238,7 +238,7 @@ fn a_signal_hands_everything_over_before_the_node_ends() {
     let owners = shards(&cluster, 1);
     assert_eq!(owned_by(&owners, "node-1"), 0, "{owners:?}");
     until_owners(&cluster, 1, "served by those who are left", |_| true);
-    // The node keeps its vote and returns with the same disk.
+    // The stopped node remains a voter, and restarts with the same disk.
     let status = cluster.status(1);
     assert!(status["raft"]["voters"].as_array().unwrap().contains(&json!("node-1")), "{status}");
     assert_eq!(status["raft"]["lostVoters"], json!([]), "{status}");
@@ -360,7 +360,7 @@ fn a_second_signal_does_not_wait_for_the_drain() {
         // The header makes clients reconnect, to another node.
         assert_eq!(reply.header("connection"), Some("close"));
         assert_eq!(cluster.get(1, "/livez").status, 200);
-        // Neither a repeated call nor a first signal changes anything.
+        // Neither a second shutdown request nor the first signal interrupts the drain.
         let second = scope.spawn(|| Request::new("POST", "/internal/shutdown").send(http).status);
         cluster.wait_until("called again", || cluster.log(1).matches("by a call").count() == 2);
         cluster.signal(1, "-TERM");

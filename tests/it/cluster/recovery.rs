@@ -59,7 +59,7 @@ fn one_survivor_of_three_voters_recovers_the_cluster() {
     let leader = cluster.nodes.iter().position(|node| node.name == leader).unwrap();
     let (survivor, other) = ((leader + 1) % 3, (leader + 2) % 3);
 
-    // Recovery is refused for a running node and for a working group.
+    // Recovery is refused if the node is running, or if the Raft group still works.
     let running = recover(&cluster, survivor, &["--yes"]);
     assert_eq!(running.code, 2, "{running:?}");
     assert!(running.stderr.contains("another process of this node runs"), "{running:?}");
@@ -108,8 +108,8 @@ fn one_survivor_of_three_voters_recovers_the_cluster() {
     assert_eq!(dry.code, 0, "{dry:?}");
     assert!(dry.stdout.contains("from this disk"), "{dry:?}");
     assert!(!path.join("cold/recoveries").exists(), "nothing is changed");
-    // Simulates a recovery that is interrupted between its claim and the change of the disk. The node does not start
-    // until recovery is repeated.
+    // Simulates a recovery that is interrupted after it has updated cold storage, but before it has updated the disk.
+    // The node does not start until recovery is repeated.
     let (data, as_it_was) = (cluster.data(survivor), path.join("as-it-was"));
     copy(&data, &as_it_was);
     let done = recover(&cluster, survivor, &["--yes"]);

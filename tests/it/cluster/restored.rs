@@ -19,7 +19,7 @@ enum Order {
     NeverRestored,
 }
 
-/// Copies objects as a bucket receives them: each appears whole, and the cluster's claim last.
+/// Copies objects like a restore into a bucket: each file appears atomically, and `cluster.json` appears last.
 fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     let mut entries: Vec<_> = fs::read_dir(from).unwrap().map(Result::unwrap).collect();

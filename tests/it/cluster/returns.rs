@@ -1,4 +1,4 @@
-//! Tests of nodes that return: with an old disk, with an empty one, or twice.
+//! Tests of nodes that rejoin a cluster with an outdated or empty disk, and of two nodes with the same name.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ fn a_node_comes_back_with_its_old_disk_and_then_with_an_empty_one() {
         }
         cluster.start_again(gone);
         if disk == "empty" {
-            // The node voted with its lost disk, and votes again with the new one.
+            // The node was a voter before it lost its disk, and becomes a voter again with the new disk.
             cluster.wait_for(via, "missed", |status| {
                 status["status"] == "yellow"
                     && status["raft"]["lostVoters"] == json!([cluster.nodes[gone].name])
@@ -111,7 +111,7 @@ fn a_restarted_node_is_ready_once_it_can_route_searches() {
     let wanted = found(&cluster.search(0, QUERY, "").json());
     cluster.kill(1);
     cluster.settled(0, 2);
-    // The disk has an old shard map, by which this node owns most shards.
+    // The disk has an outdated shard map, in which this node owns most shards.
     cluster.start_again(1);
     cluster.wait_until("ready", || cluster.get(1, "/readyz").status == 200);
     let answer = cluster.search(1, QUERY, "").json();

@@ -10,7 +10,7 @@ use serde_json::Value;
 /// Status, a header, and body.
 type Answer = (u16, String, Value);
 
-/// Accepts requests without a login.
+/// A fake API server that needs no authentication.
 pub struct ApiHost {
     address: SocketAddr,
     answers: Arc<Mutex<HashMap<String, Answer>>>,

@@ -27,7 +27,6 @@ pub struct ClusterNode {
     pub gossip: String,
 }
 
-/// A running cluster. It usually has a temporary folder.
 pub struct Cluster {
     child: Child,
     pub nodes: Vec<ClusterNode>,
@@ -36,7 +35,7 @@ pub struct Cluster {
     settings: Vec<String>,
     /// Nodes that were restarted separately from `cluster dev`.
     again: Vec<Child>,
-    /// Further output of `cluster dev`.
+    /// Output lines of `cluster dev` that have not been read yet.
     lines: Mutex<Receiver<String>>,
     /// Output lines about exited nodes that [`Self::ended`] has not consumed yet.
     endings: Vec<String>,
@@ -192,13 +191,13 @@ impl Cluster {
         }
     }
 
-    /// Waits until cold storage has all commits of a node.
+    /// Waits until a node has uploaded all changes of its shards to cold storage.
     #[track_caller]
     pub fn uploaded(&self, node: usize) {
         self.wait_until("uploaded", || self.metric(node, NOT_UPLOADED) == Some(0.0));
     }
 
-    /// Waits until cold storage has this many mirrors, and all commits.
+    /// Waits until cold storage has this many mirrors, and all changes of all shards.
     #[track_caller]
     pub fn wait_for_backups(&self, repositories: usize) {
         let mirrors = self.path.join("cold/mirrors");
@@ -239,7 +238,6 @@ impl Cluster {
         line.map(|value| value.parse().unwrap())
     }
 
-    /// Waits until a condition holds.
     #[track_caller]
     pub fn wait_until(&self, what: &str, holds: impl Fn() -> bool) {
         let deadline = Instant::now() + SETTLE;
@@ -301,7 +299,7 @@ impl Cluster {
         self.get(node, "/api/v1/cluster").json()
     }
 
-    /// Waits until the cluster's status on a node is as wanted, and returns it.
+    /// Polls the cluster's status on a node until `wanted` accepts it, and returns it.
     #[track_caller]
     pub fn wait_for(&self, node: usize, what: &str, wanted: impl Fn(&Value) -> bool) -> Value {
         let deadline = Instant::now() + SETTLE;
@@ -315,7 +313,6 @@ impl Cluster {
                 "not {what}: {status:#}\n{}",
                 self.logs(self.nodes.len())
             );
-            // There is no event for changes of the status.
             std::thread::sleep(Duration::from_millis(50));
         }
     }

@@ -26,7 +26,6 @@ pub struct Span {
     pub parent: String,
     /// Names and values, converted to text.
     pub attributes: Vec<(String, String)>,
-    /// Error message, if the operation failed.
     pub error: Option<String>,
 }
 
@@ -56,7 +55,6 @@ impl Collector {
         Self { address, spans }
     }
 
-    /// Starts a collector for gRPC.
     pub fn start_grpc() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
@@ -99,7 +97,7 @@ impl TraceService for Kept {
     }
 }
 
-/// Handles one request of a connection that stays open.
+/// Handles one request of a keep-alive connection.
 fn take(mut stream: &TcpStream, kept: &Mutex<Vec<Span>>) -> Option<()> {
     let mut reader = BufReader::new(stream);
     let mut length = 0;

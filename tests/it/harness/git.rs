@@ -19,7 +19,6 @@ impl Git {
         git
     }
 
-    /// Creates a repository with these files in one commit.
     pub fn with_files(name: &str, files: &[(&str, &[u8])]) -> Self {
         let git = Self::new(name);
         for (path, content) in files {
@@ -34,7 +33,6 @@ impl Git {
         self.folder.path().join("owner").join(&self.name)
     }
 
-    /// Returns the folder as an argument for commands.
     pub fn url(&self) -> String {
         self.path().to_str().unwrap().to_owned()
     }

@@ -24,7 +24,6 @@ pub struct Reply {
 }
 
 impl Request {
-    /// Creates a request. `method` is sent unchanged.
     pub fn new(method: &str, target: &str) -> Self {
         Self {
             method: method.to_owned(),
@@ -74,7 +73,6 @@ impl Request {
         parse(&bytes)
     }
 
-    /// Parses an answer that was read separately.
     pub fn parse_reply(bytes: &[u8]) -> std::io::Result<Reply> {
         parse(bytes)
     }
@@ -176,7 +174,7 @@ pub fn connection(address: SocketAddr, sent: &str, answer: &str) -> TcpStream {
     stream
 }
 
-/// Sends a request without the body that it announces.
+/// Sends the headers of a request but never its body, so that the request stays open.
 pub fn request_without_end(address: SocketAddr, target: &str) -> TcpStream {
     let head = format!(
         "POST {target} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n\

@@ -47,7 +47,7 @@ pub fn binary() -> PathBuf {
     path
 }
 
-/// Returns a command without the user's configuration.
+/// Returns a command for the binary that ignores the user's configuration.
 pub fn aeterna(arguments: &[&str]) -> Command {
     let mut command = Command::new(binary());
     isolate(&mut command);

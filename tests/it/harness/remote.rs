@@ -16,7 +16,7 @@ impl Remote {
         Self::start("200 OK", "Content-Type: text/html\r\n", "<html>no git here</html>")
     }
 
-    /// Starts a host that requires a login.
+    /// Starts a host that requires authentication.
     pub fn private() -> Self {
         Self::start("401 Unauthorized", "WWW-Authenticate: Basic realm=\"git\"\r\n", "who are you?")
     }

@@ -16,7 +16,7 @@ use super::{Ran, Reply, Request, aeterna, run, send_signal};
 
 const START: Duration = Duration::from_secs(60);
 const STOP: Duration = Duration::from_secs(60);
-/// Longest time for jobs of small repositories on a busy machine.
+/// Timeout for the jobs of small repositories, which allows for a busy machine.
 pub const SETTLED: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Debug, Default)]
@@ -34,7 +34,6 @@ impl ServerOptions {
     }
 }
 
-/// A running server, which usually has a temporary data folder.
 pub struct Server {
     child: Child,
     pub address: SocketAddr,
@@ -55,7 +54,6 @@ impl Server {
         server
     }
 
-    /// Starts a server on a free port with this data folder.
     pub fn start_in(data: &Path, options: &ServerOptions) -> Self {
         let mut child = Self::command_in(data, options).stdout(Stdio::piped()).spawn().unwrap();
         let stdout = child.stdout.take().unwrap();
@@ -90,7 +88,7 @@ impl Server {
         command
     }
 
-    /// Starts a server and kills it after this time, most likely before it listens.
+    /// Starts a server and kills it after a delay, most likely before it listens.
     pub fn kill_early(data: &Path, options: &ServerOptions, after: Duration) {
         let mut child = Self::command_in(data, options).stdout(Stdio::null()).spawn().unwrap();
         std::thread::sleep(after);
@@ -207,7 +205,7 @@ impl Server {
         serde_json::from_str(&ran.stdout).unwrap()
     }
 
-    /// Requests a repository without waiting for the result.
+    /// Adds a repository without waiting until it is indexed.
     pub fn try_add(&self, url: &str, name: &str) -> std::io::Result<Reply> {
         let body = json!({"url": url, "name": name});
         Request::new("POST", "/api/v1/repos").json(&body).try_send(self.address)

@@ -116,7 +116,7 @@ pub struct Database {
     url: String,
 }
 
-/// A connection to a database, separate from those of the nodes.
+/// A database connection of the test itself.
 pub struct Session<'a> {
     runtime: &'a Runtime,
     connection: PgConnection,

@@ -107,7 +107,7 @@ impl Generator {
         changes
     }
 
-    /// Returns the number of the commit. A parent of 0 stands for none.
+    /// Returns the commit's mark for `git fast-import`. A parent of 0 means no parent.
     fn commit(&mut self, second: u64, branch: &str, parents: &[u64], changes: &str) -> u64 {
         self.commits += 1;
         let (mark, time) = (self.commits, START + self.commits * 86_400 + second);

@@ -1,4 +1,4 @@
-//! Tests of names that many files have.
+//! Tests of lookups of names that occur in many files.
 
 use serde_json::json;
 

@@ -188,7 +188,7 @@ fn bad_uploads_are_refused(server: &Server) {
         post(&format!("{UPLOADS}?{parameters}"), body).send(server.address)
     };
     let one = |range| encoded(vec![document("main.py", 0, vec![(range, method("Dog"))])]);
-    // A field of 2^62 bytes, and frames of 16 MiB of zeros.
+    // A protobuf field that claims 2^62 bytes, followed by zstd frames of 16 MiB of zeros each.
     let mut endless =
         zstd::encode_all(&b"\x7a\x80\x80\x80\x80\x80\x80\x80\x80\x40"[..], 1).unwrap();
     endless.extend(zstd::encode_all(&vec![0; 16 << 20][..], 1).unwrap().repeat(65));

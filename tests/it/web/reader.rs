@@ -1,4 +1,4 @@
-//! Tests of reading a file: marks, the tree, the finder, branches and names.
+//! Tests of the file viewer: highlighted matches, the file tree, the file finder, branches and symbols.
 
 use std::process::Command;
 
@@ -126,7 +126,7 @@ fn files_and_branches_are_found(server: &Server) {
         &["/file/src/cart.rs?rev=v1\"><mark>s</mark>rc/<mark>c</mark>"],
     );
     assert_in_order(&found("(b deep"), &["/file/other/deep/a%20%28b%29%20%26%20c.txt"]);
-    // More paths have this letter than one search returns.
+    // The paths that contain this letter exceed the results of one search.
     let first = found("t");
     assert_in_order(first.split("</li>").next().unwrap(), &["/file/other/total.py"]);
     assert_in_order(&first, &["More files match"]);

@@ -41,7 +41,7 @@ fn a_session_ends_with_the_sign_out_or_its_token() {
     let (one, other) = (guarded.sign_in(&token), guarded.sign_in(&token));
     let status = |cookie: &str| guarded.send("GET", "/repositories", cookie, "").status;
     assert_eq!((status(&one), status(&other), status("aeterna-session=x")), (200, 200, 303));
-    // The API only accepts tokens, so that no page can use it in a visitor's name.
+    // The API accepts tokens but no cookies, so a web page cannot call it on behalf of a visitor.
     let api = Request::new("GET", "/api/v1/me").header("Cookie", &one).send(guarded.server.address);
     api.assert_problem(401, "not-signed-in");
 
