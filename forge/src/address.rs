@@ -89,7 +89,7 @@ pub enum AddressError {
     Scheme(String),
     #[error("the URL has a user name or password; add it with `aeterna credential add {0}`")]
     Credentials(String),
-    #[error("there is no kind of forge {0:?}; there are: {kinds}", kinds = Kind::ALL.map(Kind::as_str).join(", "))]
+    #[error("unknown kind of forge {0:?}; expected one of: {kinds}", kinds = Kind::ALL.map(Kind::as_str).join(", "))]
     Kind(String),
     /// Bitbucket only lists repositories by workspace.
     #[error("name a workspace: https://bitbucket.org/workspace")]

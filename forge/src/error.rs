@@ -101,9 +101,9 @@ pub(crate) fn quoted(message: &str) -> String {
 
 fn advice(has_login: &bool) -> &'static str {
     if *has_login {
-        "it does not accept the credential, or the credential lacks a permission; `aeterna docs forges` lists those it needs"
+        "it does not accept the credential, or the credential lacks a permission; `aeterna docs forges` lists the required permissions"
     } else {
-        "it wants a credential; add one with `aeterna credential add`"
+        "it requires a credential; add one with `aeterna credential add`"
     }
 }
 
@@ -111,6 +111,6 @@ fn hidden(has_login: &bool) -> &'static str {
     if *has_login {
         "the credential may not see it"
     } else {
-        "it is not public and wants a credential; add one with `aeterna credential add`"
+        "it is not public and requires a credential; add one with `aeterna credential add`"
     }
 }

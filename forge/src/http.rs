@@ -321,7 +321,7 @@ impl Http {
 
     /// Returns the error for a list from which GitHub omits repositories that require single sign-on.
     pub(crate) fn no_single_sign_on(&self, owner: &str) -> ForgeError {
-        let message = "without repositories for which the credential has to be authorized for the organisation's single \
+        let message = "the list omits repositories until the credential is authorized for the organisation's single \
                        sign-on"
             .to_owned();
         let url = format!("{}: {owner}", self.base);

@@ -75,7 +75,7 @@ pub enum RequestError {
     NotSigned,
     /// The signature is valid, but the body is neither JSON nor a form that contains JSON.
     #[error(
-        "the message is no JSON of this kind of forge; choose the content type application/json for the webhook"
+        "the message is not in this forge's JSON format; choose the content type application/json for the webhook"
     )]
     NotRead,
 }

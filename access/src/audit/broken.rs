@@ -65,7 +65,10 @@ impl fmt::Display for BrokenChain {
                 write!(f, "record {sequence} was changed: its content and its hash do not match")
             }
             Self::Replaced { previous: 0, sequence } => {
-                write!(f, "record {sequence} was replaced: it refers to a record before it")
+                write!(
+                    f,
+                    "record {sequence} was replaced: it is the first record, but refers to an earlier one"
+                )
             }
             Self::Replaced { previous, sequence } => write!(
                 f,

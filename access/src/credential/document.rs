@@ -76,7 +76,7 @@ impl FolderDocuments {
                 read => return read.map(|bytes| Some((newest, bytes))),
             }
         }
-        Err(io::Error::other("it is replaced all the time"))
+        Err(io::Error::other("concurrent writes replaced the file during every attempt to read it"))
     }
 
     /// Writes a document under a temporary name, then hard-links it to the final name. So the final name never has a

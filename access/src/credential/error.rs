@@ -13,7 +13,7 @@ pub enum CredentialError {
     #[error("{0}")]
     Invalid(String),
     #[error(
-        "there are {0} credentials, the limit; one credential for a host or an organisation serves all its repositories"
+        "the limit of {0} credentials is reached; one credential for a host or an organisation serves all its repositories"
     )]
     TooMany(usize),
     #[error("the encrypted credentials cannot be used: {0}")]
@@ -22,7 +22,7 @@ pub enum CredentialError {
     #[error("cannot read the secret of the credential {prefix} from {place}: {reason}")]
     Secret { prefix: Prefix, place: String, reason: String },
     /// Every attempt to write a change conflicted with another node's write.
-    #[error("the credentials were changed by others meanwhile; try again")]
+    #[error("the credentials were changed concurrently; try again")]
     Busy,
 }
 

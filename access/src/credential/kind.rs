@@ -84,7 +84,7 @@ impl Replacement {
         }
         if let Some(known_hosts) = self.known_hosts {
             let Kind::SshKey { known_hosts: former } = &mut new.kind else {
-                return Err(invalid("keys of the host are for credentials with an SSH key"));
+                return Err(invalid("host keys apply only to credentials with an SSH key"));
             };
             *former = Some(known_hosts);
         }
@@ -219,7 +219,7 @@ impl NewCredential {
         if let Kind::Password { user: Some(user) } = &self.kind
             && (user.contains([':', '\n', '\r', '\0']) || user.is_empty())
         {
-            return Err(invalid("the user name is empty, or has a character that it cannot have"));
+            return Err(invalid("the user name is empty, or has an invalid character"));
         }
         if let Kind::GithubApp { api_url: url, .. } | Kind::OAuth { token_url: url, .. } =
             &self.kind

@@ -54,7 +54,7 @@ impl IdentityStore {
                 TokenState::Claimed(credential) => return self.refresh(&credential).await,
             }
         }
-        Err("another node has not finished its exchange".to_owned())
+        Err("another node has not finished refreshing the access token".to_owned())
     }
 
     async fn claim(&self, id: Uuid) -> Result<TokenState, CredentialError> {

@@ -51,9 +51,7 @@ pub struct Prefix {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "expected a host, and folders if it is for some of its repositories only, such as git.example.com/acme: {0}"
-)]
+#[error("expected a host with an optional path, such as git.example.com/acme: {0}")]
 pub struct PrefixError(&'static str);
 
 impl Prefix {
@@ -84,7 +82,7 @@ impl FromStr for Prefix {
             return Err(PrefixError("it is too long"));
         }
         if text.contains(|c: char| c.is_whitespace() || c.is_control() || "?#\\".contains(c)) {
-            return Err(PrefixError("it has a character that hosts and folders do not have"));
+            return Err(PrefixError("it has an invalid character"));
         }
         let rest = match text.split_once("://") {
             Some(("https" | "http" | "ssh", rest)) => rest,

@@ -106,12 +106,14 @@ impl SealingKeys {
     ) -> Result<Zeroizing<Vec<u8>>, CredentialError> {
         let failed = |reason: &str| Err(CredentialError::Document(reason.to_owned()));
         let Some((header, sealed)) = bytes.split_at_checked(HEADER) else {
-            return failed("the document is cut off");
+            return failed("the document is truncated");
         };
         let (magic, rest) = header.split_at(MAGIC.len());
         let (id, nonce) = rest.split_at(KEY_ID);
         if magic != MAGIC {
-            return failed("the document is damaged, or of a newer version of this program");
+            return failed(
+                "the document is damaged, or was written by a newer version of this program",
+            );
         }
         let Some(key) = self.0.iter().find(|key| key.id == id) else {
             return failed(

@@ -352,7 +352,7 @@ fn reason_to_withhold(one: &Credential, remote: Remote<'_>) -> Option<String> {
     let prefix: &Prefix = &one.given.prefix;
     if remote.protocol == Protocol::Http && !one.given.allow_http {
         return Some(format!(
-            "the credential {prefix} is not sent over http://, where everyone on the way can read it; use https://, \
+            "the credential {prefix} is not sent over http://, which is not encrypted; use https://, \
              or add it again with --allow-http"
         ));
     }

@@ -85,7 +85,7 @@ pub enum SettingsError {
     #[error("the list of principal claims is empty; every provider has `sub`")]
     Principal,
     #[error(
-        "allowed algorithms must be asymmetric, such as RS256, PS256, ES256 or EdDSA, and at least one"
+        "allow at least one algorithm, and only asymmetric ones such as RS256, PS256, ES256 or EdDSA"
     )]
     Algorithms,
     #[error("the clock skew is over {MAX_CLOCK_SKEW:?}; synchronise the clocks")]
@@ -139,7 +139,7 @@ impl Settings {
             |reason: String| SettingsError::Issuer { issuer: self.issuer.clone(), reason };
         let issuer = Url::parse(&self.issuer).map_err(|error| refused(error.to_string()))?;
         if issuer.query().is_some() || issuer.fragment().is_some() {
-            return Err(refused("an issuer has neither a query nor a fragment".to_owned()));
+            return Err(refused("an issuer URL must not have a query or a fragment".to_owned()));
         }
         let policy = AddressPolicy::of_provider(&issuer, self.allow_private_addresses);
         policy.check_url(&issuer).map_err(|error| refused(error.to_string()))?;

@@ -21,12 +21,12 @@ pub enum PolicyError {
     #[error("the policy documents have {0} bytes with their ids; at most {MAX_BYTES} are accepted")]
     TooLarge(usize),
     #[error(
-        "the documents have {0} policies; at most {MAX_POLICIES} are accepted, so let some hold for several \
+        "the documents have {0} policies; at most {MAX_POLICIES} are accepted, so merge policies for several \
          roles, groups or actions"
     )]
     TooManyPolicies(usize),
     /// Cedar rejected input that this program generated.
-    #[error("the policies cannot be evaluated, which is an error of this program: {0}")]
+    #[error("the policies cannot be evaluated, because of an internal error: {0}")]
     Internal(String),
 }
 

@@ -74,7 +74,7 @@ fn texts(expression: &Expr) -> Vec<&str> {
 fn entity(kind: &str, id: &str) -> Option<ImpossibleValue> {
     let message = match (kind, Uuid::parse_str(id)) {
         ("Repository" | "Request", Ok(known)) if known.to_string() != id => {
-            format!("ids are compared letter by letter; write `{known}`")
+            format!("ids must match exactly; write `{known}`")
         }
         ("Repository", Err(_)) => {
             "no repository has this id, so the policy does not apply to any; to name a repository, write `resource is \
@@ -100,7 +100,7 @@ fn of_text(attribute: &str, value: &str) -> Option<ImpossibleValue> {
                 .to_owned()
         }
         "owner" if value.contains('/') => {
-            "no repository has this owner: the owner is what the name has before its first `/`"
+            "no repository has this owner: the owner is the part of the name before the first `/`"
                 .to_owned()
         }
         "topics" if !is_lower => "topics are in lower case".to_owned(),

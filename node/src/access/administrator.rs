@@ -60,7 +60,7 @@ impl AdministratorFile {
         if file.is_none() || file != known.file {
             let token = read(&self.path);
             if let (Err(error), Some(_)) = (&token, &known.token) {
-                tracing::error!(%error, "there is no administrator token any more");
+                tracing::error!(%error, "cannot read the administrator token; signing in with it is disabled");
             }
             *known = CachedToken { token: token.ok(), file };
         }

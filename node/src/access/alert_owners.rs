@@ -41,7 +41,7 @@ pub enum Permission {
 pub enum PermissionsUnavailable {
     #[error("cannot read the permissions: {0}")]
     Catalog(#[from] CatalogError),
-    #[error("the repository's forge has not reported its readers for too long")]
+    #[error("the permissions from the repository's forge have expired")]
     Outdated,
 }
 

@@ -55,7 +55,7 @@ pub struct PolicyChange {
 pub enum PolicyChangeError {
     #[error(transparent)]
     Invalid(#[from] PolicyError),
-    #[error("the policies are those of {0} (`access.policies`); change them there")]
+    #[error("the policies are read from {0} (`access.policies`); change them there")]
     FromFiles(PathBuf),
     #[error("there is no policy document {0:?}")]
     NoSuchDocument(String),
@@ -230,7 +230,7 @@ impl Access {
                 Err(error) => {
                     let error = error.to_string();
                     if error != last_error {
-                        tracing::error!(%error, "cannot load the policies; those before stay in force");
+                        tracing::error!(%error, "cannot load the policies; the previous policies stay in force");
                         last_error = error;
                     }
                 }

@@ -48,7 +48,7 @@ impl ForgeReaders {
         if outdated(version) > outdated(before) {
             tracing::warn!(
                 connections = outdated(version),
-                "private repositories are hidden, as their forge has not told for too long who may read them; \
+                "private repositories are hidden because the permissions from their forge have expired; \
                  `aeterna connect list` shows why"
             );
         }

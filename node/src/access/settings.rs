@@ -65,7 +65,7 @@ impl Access {
         for role in configured.filter(|role| !policies.now().roles().contains(role.as_str())) {
             tracing::warn!(
                 role,
-                "no policy names a role of the `openid` settings: it allows nothing"
+                "a role in the `openid` settings appears in no policy, so it allows nothing"
             );
         }
         let readers = ForgeReaders::load(manager.catalog()).await.map_err(LoadError::from)?;

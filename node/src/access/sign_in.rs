@@ -150,7 +150,7 @@ impl Access {
         let caller = match caller {
             [] if self.is_on() => {
                 return Err(Status::unauthenticated(
-                    "this node has access control, and the other one tells no caller: update it",
+                    "this node has access control, but the calling node sent no caller: upgrade the calling node",
                 ));
             }
             [] => Caller::local().in_request(request_id),

@@ -70,7 +70,7 @@ async fn start_due(alerts: &Arc<Alerts>, running: &mut Running) -> Result<(), Ca
         let (alerts, receiver) = (Arc::clone(alerts), due.receiver.clone());
         let task = running.tasks.spawn(async move {
             if let Err(error) = deliver(&alerts, &due).await {
-                tracing::warn!(%error, delivery = %due.id, "a delivery is repeated after its lease");
+                tracing::warn!(%error, delivery = %due.id, "a delivery failed; it is retried when its lease expires");
             }
         });
         running.receivers.insert(task.id(), receiver);

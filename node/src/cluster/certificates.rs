@@ -61,7 +61,7 @@ impl NodeCertificates {
         }
         let parsed = Parsed::of(&tls)?;
         parsed.check_chain().map_err(|error| {
-            format!("the certificate is not by an authority in `cluster.tls_ca`: {error}")
+            format!("the certificate was not issued by an authority in `cluster.tls_ca`: {error}")
         })?;
         let acceptor = parsed.acceptor().map_err(|error| error.to_string())?;
         peers.renew_tls(tls.clone()).map_err(|error| error.to_string())?;

@@ -280,8 +280,8 @@ impl Cluster {
             }
             name = self.supervisor.failed() => format!("{name} failed"),
             () = self.wait_until_group_is_replaced() => {
-                "the Raft group was made anew by `aeterna cluster recover`, and this node is one of \
-                 the group before: start it again, and it joins the new one".to_owned()
+                "the Raft group was recreated by `aeterna cluster recover`, and this node belongs to \
+                 the old group: restart the node to join the new group".to_owned()
             }
         }
     }

@@ -212,7 +212,7 @@ impl ClusterMetrics {
         );
         to.register(
             "code_search_search_parts",
-            "Nodes' parts of searches by how they ended",
+            "Per-node parts of searches, by outcome",
             self.parts.clone(),
         );
         to.register_with_unit(
@@ -228,34 +228,30 @@ impl ClusterMetrics {
         );
         to.register(
             "code_search_hedges",
-            "Slow nodes whose part of a search was asked of others too, by how that ended",
+            "Hedged calls for slow nodes, by outcome",
             self.hedges.clone(),
         );
         to.register(
             "code_search_search_parts_resumed",
-            "Times that a node was asked for more of a page than it had sent at first",
+            "Requests to a node for more results than its initial share of a page",
             self.resumed.clone(),
         );
-        to.register(
-            "code_search_restores",
-            "Shards brought back, by where from",
-            self.restores.clone(),
-        );
+        to.register("code_search_restores", "Shards restored, by source", self.restores.clone());
         to.register_with_unit(
             "code_search_restored",
-            "Bytes of shards brought back, by where from",
+            "Bytes of restored shards, by source",
             Unit::Bytes,
             self.restored_bytes.clone(),
         );
         to.register_with_unit(
             "code_search_restore_duration",
-            "Time to bring a shard back, by where from",
+            "Time to restore a shard, by source",
             Unit::Seconds,
             self.restore_duration.clone(),
         );
         to.register(
             "code_search_restore_failures",
-            "Attempts to bring a shard back that failed",
+            "Failed attempts to restore a shard",
             self.restore_failures.clone(),
         );
         self.register_changes(to);
@@ -277,7 +273,7 @@ impl ClusterMetrics {
         );
         to.register(
             "code_search_highest_phi",
-            "Highest phi (how improbable it is that it still is) of a node that is alive",
+            "Highest phi (the failure detector's suspicion level) among live nodes",
             self.highest_phi.clone(),
         );
         to.register(
@@ -298,7 +294,7 @@ impl ClusterMetrics {
         );
         to.register(
             "code_search_raft_applied",
-            "Position that this node has applied",
+            "Index of the last Raft log entry that this node has applied",
             self.applied.clone(),
         );
         to.register(
@@ -324,7 +320,7 @@ impl ClusterMetrics {
         );
         to.register_with_unit(
             "code_search_oldest_replica",
-            "Longest time since such a copy was last known to be up to date with cold storage",
+            "Longest time since a shard copy on this node was last known to be up to date with cold storage",
             Unit::Seconds,
             self.oldest_replica.clone(),
         );
@@ -343,7 +339,7 @@ impl ClusterMetrics {
     fn register_changes(&self, to: &mut Registry) {
         to.register(
             "code_search_mirrors_restored",
-            "Mirrors that came to this node again: from bundles in cold storage, or cloned from the remote",
+            "Mirrors restored on this node: from bundles in cold storage, or cloned from the remote",
             self.restored_mirrors.clone(),
         );
         to.register_with_unit(
@@ -364,7 +360,7 @@ impl ClusterMetrics {
         );
         to.register(
             "code_search_moves_ended",
-            "Moves that this node has seen end, by how",
+            "Shard moves that this node has seen end, by outcome",
             self.moves_ended.clone(),
         );
     }
@@ -378,7 +374,7 @@ impl ClusterMetrics {
         );
         to.register(
             "code_search_cold_storage_operations",
-            "What was asked of cold storage, by how it ended",
+            "Cold storage operations, by outcome",
             self.cold_operations.clone(),
         );
         to.register_with_unit(
@@ -389,7 +385,7 @@ impl ClusterMetrics {
         );
         to.register(
             "code_search_cold_storage_retries",
-            "Attempts at cold storage that failed and were followed by another",
+            "Retries of failed cold storage operations",
             self.cold_retries.clone(),
         );
         to.register_with_unit(

@@ -294,7 +294,7 @@ impl Cluster {
     pub fn isolation_warning(&self) -> Option<String> {
         self.is_cut_off().then(|| {
             format!(
-                "no other node has been heard of: searches go by version {} of the shard map, which may be old, and name the shards of other nodes as missing",
+                "no other node has been heard of: searches use version {} of the shard map, which may be outdated, and report the shards of other nodes as missing",
                 self.map().version()
             )
         })

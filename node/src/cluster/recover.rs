@@ -54,14 +54,14 @@ pub enum RecoverError {
     Works { leader: NodeName },
     /// The old group would elect a leader.
     #[error(
-        "{reachable} of {voters} voters can be reached, this node counted ({names}): that is a majority; start this node as usual"
+        "{reachable} of {voters} voters can be reached, including this node ({names}): that is a majority; start this node as usual"
     )]
     Majority { reachable: usize, voters: usize, names: String },
     #[error(
         "{by} has already recovered the group (recovery {number}): start this node as usual, and it joins"
     )]
     Done { by: String, number: u32 },
-    #[error("the catalog, which has the epochs of shards: {0}")]
+    #[error("cannot read the epochs of shards from the catalog: {0}")]
     Catalog(#[from] aeterna_repo::catalog::CatalogError),
 }
 

@@ -37,10 +37,10 @@ pub fn read(folder: &Path, claim: &ClusterClaim, incarnation: u32) -> Result<Sha
     let map = ShardMap::from_bytes(&bytes)
         .map_err(|error| format!("the one on this disk is damaged: {error}"))?;
     if map.cluster() != claim.cluster || map.shards().len() != claim.shards as usize {
-        return Err("the one on this disk is of another cluster".to_owned());
+        return Err("the one on this disk belongs to another cluster".to_owned());
     }
     if map.incarnation() != incarnation {
-        return Err("the one on this disk is of before `aeterna cluster recover`".to_owned());
+        return Err("the one on this disk predates `aeterna cluster recover`".to_owned());
     }
     Ok(map)
 }

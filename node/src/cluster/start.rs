@@ -45,7 +45,7 @@ pub enum StartError {
     Key { path: PathBuf, reason: String },
     /// Without a key, any host on the network could join.
     #[error(
-        "{0} leaves this machine and needs a cluster key: set `cluster.key_file`, the same for every node"
+        "{0} is not a loopback address, so it needs a cluster key: set `cluster.key_file`, the same for every node"
     )]
     NoKey(std::net::SocketAddr),
     #[error(
@@ -65,7 +65,7 @@ pub enum StartError {
     )]
     OtherCluster { disk: Uuid, cold: Uuid },
     #[error(
-        "the cluster has {has} shards, and that cannot change; set `cluster.shards` to it, not {wanted}"
+        "the cluster has {has} shards, and that cannot change; set `cluster.shards` to {has}, not {wanted}"
     )]
     Shards { has: u32, wanted: u32 },
     /// Starting now would create an empty shard map in place of the recovered one.
@@ -146,7 +146,7 @@ pub fn keys(config: &Config) -> Result<Option<ClusterKeys>, StartError> {
     let seal = seal.map_err(|error| bad(error.to_string()))?;
     let also = keys.next().transpose().map_err(|error| bad(error.to_string()))?;
     if keys.next().is_some() {
-        return Err(bad("it has more than two".to_owned()));
+        return Err(bad("it has more than two keys".to_owned()));
     }
     Ok(Some(ClusterKeys { current: seal, other: also }))
 }
@@ -393,7 +393,8 @@ pub fn token(folder: &Path) -> Result<u64, StartError> {
     let path = folder.join(TOKEN_FILE);
     match fs::read_to_string(&path) {
         Ok(text) => {
-            let wrong = || io::Error::other("it is no token; remove it if this node is new");
+            let wrong =
+                || io::Error::other("the file has no valid token; remove it if this node is new");
             u64::from_str_radix(text.trim(), 16).map_err(|_| file_error(&path)(wrong()))
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {

@@ -24,7 +24,7 @@ pub enum ConnectError {
     Forge { url: String, reason: String },
     /// Without the forge's permissions, people could find repositories that they must not see.
     #[error(
-        "the forge decides who finds its repositories, and without it the policies alone would: remove them first with \
+        "disconnecting would lift the forge's permissions from its repositories: remove them first with \
          `aeterna connect {0} --exclude '*'`"
     )]
     Shown(String),
@@ -59,7 +59,7 @@ impl Forges {
         request: &ConnectRequest,
     ) -> Result<ConnectOutcome, ConnectError> {
         if let Err(glob) = Filter::new(&request.filter.of(ConnectionFilter::default())) {
-            return Err(invalid_parameter("filter", format!("{glob:?} is no glob")));
+            return Err(invalid_parameter("filter", format!("{glob:?} is not a valid glob")));
         }
         let DetectedForge { address, forge, listed } = self.find(caller, request).await?;
         let catalog = self.manager.catalog();
@@ -74,7 +74,7 @@ impl Forges {
         let filter = request.filter.of(before.as_ref().map(filter_of).unwrap_or_default());
         let by_forge = request.permissions == Some(Permissions::Forge);
         if by_forge && !address.kind.reveals_readers() {
-            let detail = format!("{} does not tell who may read what", address.kind);
+            let detail = format!("{} does not report read permissions", address.kind);
             return Err(invalid_parameter("permissions", detail));
         }
         let new = NewConnection {
@@ -143,7 +143,7 @@ impl Forges {
                     Err(error) => Err(error.into()),
                 };
                 if let Err(error) = connected {
-                    tracing::warn!(url = one.url, %error, "cannot connect a forge of the configuration; it is tried again");
+                    tracing::warn!(url = one.url, %error, "cannot connect a forge of the configuration; retrying");
                     failed.push(one);
                 }
             }

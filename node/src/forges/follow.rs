@@ -26,7 +26,7 @@ impl Forges {
                 Err(error) => {
                     let error = error.to_string();
                     if error != last_error {
-                        tracing::warn!(%error, "cannot follow a forge; it is tried again");
+                        tracing::warn!(%error, "cannot apply the changes of a forge; retrying");
                         last_error = error;
                     }
                 }

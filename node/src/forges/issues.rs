@@ -95,8 +95,11 @@ impl Issues {
 
 impl DocumentSource for Issues {
     fn open(&self, address: &str) -> Result<Box<dyn Documents>, ManagerError> {
-        let away =
-            || ManagerError::Internal("the forges are not there yet; reading issues".to_owned());
+        let away = || {
+            ManagerError::Internal(
+                "cannot read issues before the forges are initialised".to_owned(),
+            )
+        };
         let (forges, runtime) = self.0.get().ok_or_else(away)?;
         let forges = forges.upgrade().ok_or(ManagerError::ShuttingDown)?;
         if let Some(connection) = address.strip_prefix(accounts::PREFIX) {
@@ -174,8 +177,12 @@ impl IssueSource {
     }
 
     fn tickets(&self) -> Result<Box<dyn Tickets + '_>, ManagerError> {
-        let none =
-            || failure(&self.repository.url, "issues of such a forge are not read".to_owned());
+        let none = || {
+            failure(
+                &self.repository.url,
+                "issues are not supported for this kind of forge".to_owned(),
+            )
+        };
         self.forge.tickets().ok_or_else(none)
     }
 

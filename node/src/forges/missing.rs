@@ -75,7 +75,7 @@ impl<'a> MissingRepositories<'a> {
 
 fn doubt() -> ForgeProblem {
     let reason = format!(
-        "the forge answers 404 for it and for most other private repositories: does the credential see less than before? \
+        "the forge answers 404 for it and for most other private repositories: the credential may have lost its access. \
          It stays for {} days, unless `aeterna repo rm` removes it",
         GRACE_PERIOD.whole_days()
     );

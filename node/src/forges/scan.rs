@@ -54,7 +54,7 @@ pub enum ScanError {
     /// The credential must not be sent to this forge.
     #[error("{0}")]
     Withheld(String),
-    #[error("{0:?} is no glob; connect the forge again with another filter")]
+    #[error("{0:?} is not a valid glob; connect the forge again with another filter")]
     Glob(String),
 }
 

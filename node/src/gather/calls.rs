@@ -355,7 +355,7 @@ impl Gathering<'_> {
             self.cluster.metrics().hedged("refused");
             return;
         }
-        tracing::debug!(node = %assignment.node, "slow: others are asked for the same");
+        tracing::debug!(node = %assignment.node, "the node is slow; sending hedged calls for its shards");
         let hedges = assignments.into_iter().map(|assignment| {
             let parts = self.open_stream(&assignment);
             Hedge { assignment, parts, received: Vec::new(), has_responded: false }

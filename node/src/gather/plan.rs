@@ -72,7 +72,7 @@ impl Plan {
                 true => Vec::new(),
                 false => vec![Skipped {
                     reason: SkipReason::ShardUnavailable,
-                    message: "the pages before were without these shards".to_owned(),
+                    message: "these shards were missing from earlier pages".to_owned(),
                     items: shard_names(missing.iter().copied()),
                 }],
             };
@@ -101,7 +101,7 @@ fn unavailable(shards: &[(ShardId, Unavailable)]) -> Vec<Skipped> {
     let Some((_, why)) = shards.first() else { return Vec::new() };
     let message = match shards.len() {
         1 => format!("a shard is not served: {why}"),
-        more => format!("{more} shards are not served, the first since {why}"),
+        more => format!("{more} shards are not served, the first because {why}"),
     };
     let items = shard_names(shards.iter().map(|(shard, _)| shard.0));
     vec![Skipped { reason: SkipReason::ShardUnavailable, message, items }]

@@ -226,7 +226,7 @@ fn failed(status: Status) -> PartFailure {
 
 /// Decodes a message. Refuses a node without access control if the caller has signed in.
 fn decoded(part: proto::SearchPart, has_signed_in: bool) -> Result<Message, &'static str> {
-    const MALFORMED: &str = "it sent what is no part of an answer";
+    const MALFORMED: &str = "it sent a malformed message";
     // Nodes of a later version may send other messages, which count as keepalives.
     let Some(part) = part.part else { return Ok(Message::Progress(None)) };
     Ok(match part {

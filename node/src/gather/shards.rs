@@ -81,11 +81,11 @@ fn compare_copies(manager: &RepoManager) -> bool {
     match Handle::current().block_on(compared) {
         Ok(Ok(())) => true,
         Ok(Err(error)) => {
-            tracing::debug!(%error, "copies of shards are searched as they are");
+            tracing::debug!(%error, "cannot compare copies of shards with the catalog; they may be outdated");
             false
         }
         Err(_) => {
-            tracing::debug!("copies of shards are searched as they are: no catalog answers");
+            tracing::debug!("the catalog does not answer; copies of shards may be outdated");
             false
         }
     }
