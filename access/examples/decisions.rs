@@ -18,7 +18,6 @@ const TENANTS: usize = 100;
 const REPOSITORIES: usize = 100_000;
 const OWNERS: usize = 20;
 const POLICIES: usize = 50;
-/// Duration of each measurement.
 const TIME: Duration = Duration::from_secs(1);
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 pub enum ResourceKind {
     Repository,
     Request,
-    /// A tenant, which also stands for its tokens, its audit log and repositories that are not added yet.
+    /// A tenant. Actions on its tokens, its audit log and repositories that are not added yet also apply to it.
     Tenant,
     /// The whole installation: nodes, shards, metrics and policies.
     Cluster,

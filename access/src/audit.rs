@@ -87,7 +87,7 @@ pub struct Chain {
 impl Chain {
     pub const EMPTY: Self = Self { start: Link::START, end: Link::START };
 
-    /// Checks that the last record found is the newest one that was written.
+    /// Checks that `last`, the last record read, is the stored end of the chain.
     pub fn check_end(&self, last: Link) -> Result<(), BrokenChain> {
         if last == self.end {
             return Ok(());

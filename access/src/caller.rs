@@ -1,4 +1,4 @@
-//! The caller of an operation.
+//! The identity and roles under which an operation runs.
 
 use std::collections::BTreeSet;
 

@@ -28,7 +28,6 @@ pub enum RefusedUrl {
     Scheme(String),
     #[error("the URL at {0} has a user name or password")]
     Credentials(String),
-    /// The policy does not allow the address.
     #[error("{host} has the {range} address {address}{}", advice(.range))]
     Address { host: String, address: IpAddr, range: AddressRange },
 }

@@ -7,7 +7,6 @@ pub struct Account {
     pub name: String,
     /// Biography of a user, or description of an organisation.
     pub description: String,
-    /// URL of the account's page on the forge.
     pub link: String,
     pub is_organisation: bool,
 }

@@ -140,8 +140,8 @@ impl Address {
         }
     }
 
-    /// Returns all possible addresses for a URL, the one with the shortest base path first. Gitea and GitLab can be
-    /// installed below a path of their server, which the URL alone does not show.
+    /// Returns all possible addresses for a URL, sorted by the length of the base path. Gitea and GitLab can be
+    /// installed below a path of their server, so the URL alone does not show where the owner begins.
     pub fn all(kind: Kind, text: &str, allow_http: bool) -> Result<Vec<Self>, AddressError> {
         let url = web_url(text, allow_http)?;
         let first = Self::new(kind, text, allow_http);

@@ -55,7 +55,7 @@ pub(crate) fn key(url: &Url, login: Option<&Login>) -> Key {
     let (user, password) =
         login.map_or(("", ""), |login| (login.user.as_str(), login.password.expose()));
     for part in [url.as_str(), user, password] {
-        // Lengths distinguish "a" + "bc" from "ab" + "c".
+        // The length prefix distinguishes "a" + "bc" from "ab" + "c".
         digest.update(&(part.len() as u64).to_le_bytes());
         digest.update(part.as_bytes());
     }
@@ -128,7 +128,7 @@ mod tests {
         let server = FakeForge::start(&[(LIST, 200, ONE)]).await;
         let answers = ResponseCache::default();
         let page = async || {
-            // The server creates a new client for each round.
+            // Like the server, this test creates a new client for each scan.
             let forge = server.client_with(Kind::Gitlab, "", Some(answers.clone()));
             forge.page(None).await.unwrap().repositories
         };

@@ -16,18 +16,13 @@ pub enum ForgeError {
     SignIn {
         url: String,
         status: u16,
-        /// Whether a credential was sent.
         has_login: bool,
         /// The forge's error message; may be empty.
         message: String,
     },
     /// The owner does not exist, or the credential has no access to it.
     #[error("{url} answers 404: there is no such owner, or {}", hidden(.has_login))]
-    NotFound {
-        url: String,
-        /// Whether a credential was sent.
-        has_login: bool,
-    },
+    NotFound { url: String, has_login: bool },
     /// The forge refuses access to one repository, or describes it incompletely. Other repositories can still be read.
     #[error("{url} cannot be read: {reason}")]
     Repository { url: String, reason: String },

@@ -89,7 +89,7 @@ struct Repository {
     clone_url: String,
     #[serde(default)]
     private: bool,
-    /// Whether the repository is public but its owner is not.
+    /// Whether the repository is marked as public, but belongs to an owner that is not public.
     #[serde(default)]
     internal: bool,
     #[serde(default)]

@@ -32,7 +32,8 @@ pub(crate) struct Github {
     owner: Option<String>,
     /// Whether the owner is an organisation; cached after the first request.
     is_organisation: OnceLock<bool>,
-    /// Ids of a user's repositories that were already returned, because public ones can be in both lists.
+    /// Ids of a user's repositories that were already returned. A public repository can be in both the shared list and
+    /// the public list.
     listed: Mutex<HashSet<u64>>,
     members: MemberCache,
 }
@@ -125,7 +126,7 @@ impl Github {
     ) -> Result<Option<ListPage<Repository>>, ForgeError> {
         let query = [SIZE, ORDER[0], ORDER[1], kind];
         match self.http.list_page(&["user", "repos"], &query, after).await {
-            // The credential belongs to an app, which has a separate list.
+            // The credential belongs to a GitHub App, whose repositories are listed by another endpoint.
             Err(ForgeError::SignIn { status: 403, .. }) => {
                 self.http.list_page(&["installation", "repositories"], &[SIZE], after).await
             }

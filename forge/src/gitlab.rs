@@ -76,7 +76,7 @@ struct Project {
     id: u64,
     path_with_namespace: String,
     http_url_to_repo: String,
-    /// Omitted in responses to requests without a credential, which only have public projects.
+    /// Omitted in responses to anonymous requests, which list only public projects.
     #[serde(default)]
     visibility: Option<String>,
     /// Who may read the code: `enabled` for everyone who sees the project, `private` for its members, or `disabled`.

@@ -117,7 +117,7 @@ impl ApiIssue {
     }
 }
 
-/// Returns the list of issues or merge requests, with parameters that omit confidential ones.
+/// Returns the API path for issues or merge requests, and the query parameters that omit confidential entries.
 fn list_path(is_pull: bool) -> (&'static str, &'static [(&'static str, &'static str)]) {
     match is_pull {
         true => ("merge_requests", &[("state", "all"), ("scope", "all")]),

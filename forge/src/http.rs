@@ -35,9 +35,9 @@ const MAX_ERROR_BYTES: usize = 16 << 10;
 const MAX_MESSAGE: usize = 200;
 /// Maximum number of pages read from one list.
 const MAX_PAGES: u32 = 1_000;
-/// Pause after a rate limit if the forge does not state its length.
+/// Pause after a rate limit if the forge does not say how long to wait.
 const PAUSE: Duration = Duration::from_secs(60);
-/// Longest pause that is accepted from a forge.
+/// Upper limit of the pause that a forge can request.
 const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
 
 /// User name under which Bitbucket Cloud accepts an access token for git. Its API expects the token without a user
@@ -87,7 +87,7 @@ impl Http {
             .tls_backend_preconfigured(tls)
             // A redirect could send the credential to another host.
             .redirect(Policy::none());
-        // A proxy cannot reach this machine at its loopback address.
+        // A proxy cannot reach this machine's loopback address, so local forges are contacted directly.
         let is_here = is_loopback(&base);
         if is_here || access.public_only {
             builder = builder.no_proxy();
@@ -130,7 +130,7 @@ impl Http {
         after: Option<&str>,
     ) -> Result<Option<ListPage<T>>, ForgeError> {
         let mut url = self.url(path, query);
-        // Cursors from the previous release contain only a page number. Such a cursor restarts the list.
+        // Older cursors contain only a page number. Such a cursor restarts the list.
         if let Some(after) = after.filter(|after| after.contains('=')) {
             url.set_query(Some(after));
         }
@@ -201,7 +201,7 @@ impl Http {
         Ok(Some(reply))
     }
 
-    /// Sends a request that changes something; `None` if the path does not exist.
+    /// Sends a request that modifies a resource; `None` if the path does not exist.
     pub(crate) async fn send(
         &self,
         method: Method,
@@ -328,7 +328,7 @@ impl Http {
         ForgeError::SignIn { url, status: 200, has_login: self.has_login(), message }
     }
 
-    /// Returns the error for a missing list that the API provides for every repository.
+    /// Returns the error for a 404 on a list that should exist for every repository.
     pub(crate) fn no_list(&self, path: &[&str]) -> ForgeError {
         let reason = StatusCode::NOT_FOUND.to_string();
         ForgeError::Repository { url: self.url(path, &[]).to_string(), reason }

@@ -74,7 +74,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Lists<T> {
 }
 
 impl<T> Entries<T> {
-    /// Returns the query of the page after this one, which was requested with `asked`.
+    /// Returns the query string of the next page. `asked` is the URL of the current page.
     pub(crate) fn next(&self, kind: Kind, asked: &Url, links: Option<&str>) -> Option<String> {
         let linked = links.and_then(|links| linked(links, "next")).or(self.next.as_deref());
         // Only the query is used, because a forge behind a proxy may name a host that this server must not contact.
@@ -84,8 +84,8 @@ impl<T> Entries<T> {
         let is_last = match kind {
             // GitHub sends no links if all entries are on one page.
             Kind::Github => links.is_some() || self.all.len() < LARGEST,
-            // Old servers compute links with another page size than requested, so the last page is only recognisable by
-            // being empty.
+            // Old servers compute links for a different page size than the requested one, so only an empty page marks
+            // the end.
             Kind::Gitea => self.all.is_empty(),
             Kind::Gitlab => links.is_some() || self.all.is_empty(),
             Kind::Bitbucket | Kind::List => true,

@@ -107,7 +107,7 @@ pub(crate) struct Milestone {
     pub(crate) title: String,
 }
 
-/// Returns names by the ids of their labels and milestones.
+/// Returns the names of labels and milestones, keyed by their ids.
 pub(crate) fn names_of(labels: Vec<Label>, milestones: Vec<Milestone>) -> Names {
     let labels = labels.into_iter().map(|one| (format!("label {}", one.id), one.name));
     let milestones = milestones.into_iter();
@@ -399,7 +399,7 @@ mod tests {
         let page = tickets.page(&repository(), None, None).await.unwrap();
         let last = tickets.page(&repository(), None, page.next.as_deref()).await.unwrap();
         assert_eq!((page.tickets.len(), last.tickets.len(), last.next), (2, 2, None));
-        // Tokens of the last release are page numbers.
+        // Older page tokens are plain page numbers.
         let again = tickets.page(&repository(), None, Some("101")).await.unwrap();
         assert_eq!((again.tickets, again.next), (page.tickets, page.next));
         assert_eq!(tickets.count(&repository()).await.unwrap(), None);

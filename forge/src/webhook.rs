@@ -41,9 +41,9 @@ pub struct Message {
 #[derive(Clone, Copy, Debug)]
 pub struct Headers {
     pub event: &'static str,
-    /// Signature, or the secret itself.
+    /// Name of the header with the signature; for GitLab, with the secret itself.
     pub proof: &'static str,
-    /// Id of the message, which stays the same when it is sent again.
+    /// Name of the header with the message id, which stays the same when the message is resent.
     pub delivery: &'static str,
 }
 

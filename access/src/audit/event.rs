@@ -1,5 +1,3 @@
-//! Events of the audit log.
-
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -130,7 +128,7 @@ impl<T: Into<String>> From<T> for Object {
 /// Details of a decision, stored as JSON in the event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Detail {
-    /// Operation on the object, for actions that have several.
+    /// The specific operation, for actions that cover several operations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operation: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -17,12 +17,12 @@ pub struct KeyFile {
 }
 
 impl KeyFile {
-    /// A file that the operator provides.
+    /// Uses a key file that the operator must provide.
     pub fn existing(path: PathBuf) -> Self {
         Self { path, may_create: false }
     }
 
-    /// A file that is created with the first credential.
+    /// Uses a key file that is generated, if missing, when the first credential is stored.
     pub fn created_if_missing(path: PathBuf) -> Self {
         Self { path, may_create: true }
     }

@@ -66,7 +66,7 @@ pub struct NewCredential {
 #[derive(Clone, Debug, Default)]
 pub struct Replacement {
     pub secret: Option<SecretLocation>,
-    /// Host keys, for an SSH key.
+    /// New host keys, for a credential with an SSH key.
     pub known_hosts: Option<String>,
     /// New expiry. If the secret is replaced and this is `None`, the expiry becomes unknown.
     pub expires_at: Option<OffsetDateTime>,

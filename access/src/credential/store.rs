@@ -31,7 +31,7 @@ const CACHE_TTL: Duration = Duration::from_secs(2);
 const RENEW_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum number of attempts to write a change that conflicts with writes of other nodes.
 const ATTEMPTS: usize = 16;
-/// User name for access tokens on hosts that ignore it.
+/// Placeholder user name for access tokens, on hosts that ignore the user name.
 const TOKEN_USER: &str = "x-access-token";
 /// Host of Bitbucket Cloud, and the user name that it requires for access tokens.
 const BITBUCKET: (&str, &str) = ("bitbucket.org", "x-token-auth");
@@ -308,7 +308,7 @@ impl IdentityStore {
         Ok(read)
     }
 
-    /// Applies a change to the newest document and writes it, and starts again if another node was faster.
+    /// Applies a change to the newest document and writes the result. Retries if another node has written first.
     pub(super) async fn change<T>(
         &self,
         mut change: impl FnMut(&mut Vec<Credential>) -> Result<T, CredentialError>,

@@ -1,5 +1,3 @@
-//! Errors of sign-in.
-
 use super::verify::MAX_TOKEN;
 use crate::network::RefusedUrl;
 use crate::token::RandomnessError;
@@ -52,14 +50,12 @@ pub enum ProviderError {
         /// `issuer` in the discovery document.
         found: String,
     },
-    /// The provider has no device authorization endpoint.
     #[error("the provider has no device flow; sign in through a browser or with an API token")]
     NoDeviceFlow,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenRefusal {
-    /// The provider returned no ID token.
     #[error("the provider gave no ID token; allow this client the scope openid there")]
     Absent,
     #[error("the token is longer than {MAX_TOKEN} bytes")]
@@ -70,7 +66,6 @@ pub enum TokenRefusal {
     /// The JWT has another purpose, such as a logout token.
     #[error("the JWT is neither an ID token nor an access token")]
     Type,
-    /// The settings do not allow the signature algorithm.
     #[error("the token's signature algorithm is not allowed")]
     Algorithm,
     /// The key id is unknown, or belongs to a key for another algorithm.
@@ -80,7 +75,6 @@ pub enum TokenRefusal {
     Signature,
     #[error("the token has another issuer")]
     Issuer,
-    /// The token is for another service.
     #[error("the token has another audience")]
     Audience,
     #[error("the token has expired")]

@@ -277,7 +277,7 @@ mod tests {
         provider.sign_in(&fake.token("ann")).await.unwrap();
     }
 
-    /// Returns the error of the first sign-in if a path has this response.
+    /// Returns the error of the first sign-in when the provider answers `path` with this status and body.
     async fn problem(path: &'static str, status: u16, body: &str) -> (FakeProvider, ProviderError) {
         let fake = FakeProvider::start().await;
         fake.answer(path, status, body);

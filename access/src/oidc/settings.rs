@@ -40,7 +40,7 @@ pub struct Settings {
     pub default_tenant: Option<String>,
     /// Roles of all callers from this provider.
     pub default_roles: BTreeSet<String>,
-    /// Further roles by group.
+    /// Additional roles for the members of each group.
     pub group_roles: BTreeMap<String, BTreeSet<String>>,
     /// Tolerated difference between the provider's clock and this server's.
     pub clock_skew: Duration,
@@ -159,7 +159,7 @@ impl Settings {
         Ok(policy)
     }
 
-    /// Returns the parameter `scope` for a provider that publishes these scopes.
+    /// Returns the value of the `scope` parameter. `supported` lists the scopes that the provider publishes.
     pub(super) fn scope(&self, supported: Option<&[String]>) -> String {
         // GitLab and Google refuse `offline_access`, and publish which scopes they support. Other scopes are always
         // sent, because a provider's list may be incomplete.

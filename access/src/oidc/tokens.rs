@@ -43,7 +43,7 @@ pub struct Tokens {
 #[serde(transparent)]
 pub struct RefreshToken(#[serde(serialize_with = "Secret::serialize_exposed")] Secret);
 
-/// Response of the token endpoint. Its access token is for the provider's own services.
+/// Response of the token endpoint. Its access token is valid only for the provider's own APIs, not for this server.
 #[derive(Deserialize)]
 struct TokenResponse {
     id_token: Option<Secret>,

@@ -124,7 +124,7 @@ mod tests {
     use super::super::testing::{FakeProvider, KEYS, TestKey, encoded, now};
     use super::*;
 
-    /// Returns the refusal of a token with changed claims; null removes a claim.
+    /// Returns why a token is refused after `changes` are applied to its claims; null removes a claim.
     async fn refused(changes: Value) -> TokenRefusal {
         let fake = FakeProvider::start().await;
         let mut claims = fake.claims("ann");

@@ -170,7 +170,7 @@ impl AttributeView {
     }
 }
 
-/// Replaces the names of repositories that no policy mentions.
+/// Placeholder for the name of any repository that no policy mentions.
 const OTHER_NAME: &str = "";
 
 /// Returns whether an expression is a string that can be the name of a repository.
@@ -206,7 +206,7 @@ pub(super) struct Class<T, L> {
     pub(super) public: Option<bool>,
     pub(super) fork: Option<bool>,
     pub(super) archived: Option<bool>,
-    /// The bits of a [`Membership`].
+    /// The repository sets that contain the repository, as the bits of a [`Membership`].
     pub(super) sets: Option<u64>,
     pub(super) topics: Option<L>,
     pub(super) description: Option<T>,

@@ -25,7 +25,7 @@ pub(super) const STACK_BYTES: usize = 32 * 1024 * 1024;
 
 #[derive(Debug)]
 pub(super) struct Documents {
-    /// The policies, each with its position as its id: `document:line:column`.
+    /// The policies. The id of each is its position: `document:line:column`.
     pub(super) policies: Vec<Policy>,
     pub(super) warnings: Vec<Finding>,
     /// Values that cannot occur, with the warnings about them.

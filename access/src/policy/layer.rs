@@ -30,14 +30,14 @@ pub(super) struct Layer {
     /// The strongest outcome that the layer can have.
     pub(super) strongest: Outcome,
     policies: PolicySet,
-    /// Names of the policies in explanations.
+    /// The name under which explanations refer to each policy.
     names: HashMap<PolicyId, String>,
 }
 
 /// Principals that a policy's scope names.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Subject {
-    /// Everyone, or a scope that only Cedar can evaluate.
+    /// The scope names no principal, or has a form that only Cedar can evaluate.
     Everyone,
     User(String),
     Role(String),

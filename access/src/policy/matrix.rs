@@ -24,7 +24,6 @@ const ANY_HOST: &str = "git.example.com";
 const CALLER: &str = "someone";
 const OTHER: &str = "someone-else";
 
-/// A role or group that has permissions.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Holder {
     Role(String),
@@ -140,7 +139,7 @@ impl<'a> Samples<'a> {
         Self { tenant, repositories, requests }
     }
 
-    /// Decides on all samples of the action's kind of resource, in the order of the samples.
+    /// Returns whether the action is allowed on each sample resource of the matching kind, in the order of the samples.
     fn decide(&self, policies: &PolicyEvaluator, holder: &Holder, action: Action) -> Vec<bool> {
         let mut caller = Caller {
             principal: CALLER.to_owned(),

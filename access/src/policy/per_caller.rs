@@ -1,5 +1,3 @@
-//! Cache with one value per caller.
-
 use std::collections::HashMap;
 
 use parking_lot::Mutex;

@@ -1,4 +1,4 @@
-//! Resources about which policies decide.
+//! The resources that policies apply to, with their attributes.
 
 use url::Url;
 use uuid::Uuid;
@@ -16,7 +16,7 @@ pub enum Resource<'a> {
 /// A repository as policies see it. Its `owner` is the part of the name before the first `/`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RepositoryAttributes<'a> {
-    /// Id; a part of a repository has the id of the whole.
+    /// For a part of a large repository, the id of the whole repository.
     pub id: Uuid,
     pub tenant: &'a str,
     /// `owner/name`.

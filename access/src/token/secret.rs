@@ -1,5 +1,3 @@
-//! Secret strings.
-
 use std::fmt;
 
 use aws_lc_rs::{constant_time, rand};

@@ -1,5 +1,3 @@
-//! Tests of API tokens.
-
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use time::{Duration, macros::datetime};

@@ -24,7 +24,7 @@ impl<K, V> Default for CredentialCache<K, V> {
 }
 
 impl<K: Eq + Hash, V: Clone> CredentialCache<K, V> {
-    /// Remembers a credential if there is room. `asked` is the time before the catalog was queried.
+    /// Caches a credential unless the cache is full. `asked` is the time just before the catalog was queried.
     pub fn keep(&self, key: K, value: V, asked: Instant) {
         let mut all = self.0.lock();
         if all.len() >= MAX_ENTRIES {

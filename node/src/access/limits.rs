@@ -37,8 +37,7 @@ struct Consumer {
 }
 
 struct Usage {
-    /// The time at which the requests so far would end if they had arrived evenly at the allowed
-    /// rate.
+    /// The time until which the requests so far have used up the allowed rate (the "theoretical arrival time" of GCRA).
     even_until: Instant,
     /// Each request in progress holds a clone, so the reference count gives the number of requests.
     in_progress: Arc<()>,

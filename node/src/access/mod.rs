@@ -188,8 +188,7 @@ impl Access {
         self.record_as(caller, action.name(), object, operation, allowed).await
     }
 
-    /// Like [`Self::record`], but takes the action as a name, which need not be an action of the
-    /// policies.
+    /// Like [`Self::record`], but takes the action's name, so it can record actions that policies do not define.
     pub async fn record_as(
         &self,
         caller: &Caller,

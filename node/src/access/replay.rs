@@ -37,7 +37,7 @@ pub struct Preview {
 /// A past decision that the new policies would reverse.
 #[derive(Debug)]
 pub struct ChangedDecision {
-    /// The newest of the audit events that this decision stands for.
+    /// The newest of the equivalent audit events that are grouped in this entry.
     pub event: AuditEvent,
     pub times: u64,
     /// The result under the new policies.

@@ -129,8 +129,8 @@ fn group_roles(list: &str) -> Result<BTreeMap<String, BTreeSet<String>>, AccessE
     let mut parts = list.split(',').filter(|part| !part.trim().is_empty());
     while let Some(part) = parts.next() {
         let mut pair = part.trim().to_owned();
-        // Directory names such as `CN=leads,OU=search,DC=corp` contain commas. Their last part is
-        // followed by the role.
+        // LDAP names such as `CN=leads,OU=search,DC=corp` contain commas, which do not separate pairs. The role follows
+        // the name's last component.
         let is_name = ["cn=", "ou=", "dc="].iter().any(|kind| {
             pair.get(..kind.len()).is_some_and(|start| start.eq_ignore_ascii_case(kind))
         });

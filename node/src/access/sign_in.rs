@@ -99,7 +99,7 @@ impl SignInMethods {
     }
 }
 
-/// Returns the caller that the administrator token signs in, with every role.
+/// Returns the caller for the administrator token, which has every role.
 fn administrator() -> Caller {
     Caller {
         principal: "administrator".to_owned(),

@@ -38,7 +38,6 @@ trait Store: Send + Sync {
     fn put(&self, key: &Key, value: Bytes);
 }
 
-/// The backend does not respond.
 #[derive(Debug)]
 struct Unavailable;
 

@@ -278,7 +278,7 @@ impl Connection {
     }
 }
 
-/// Returns whether the server itself responded with an error, such as a full memory.
+/// Returns whether the server itself responded with an error, such as being out of memory.
 fn is_refusal(error: &RedisError) -> bool {
     error.code().is_some() && !error.is_cluster_error() && !error.is_unrecoverable_error()
 }

@@ -68,8 +68,8 @@ fn of_unindexed(all: &BTreeMap<RepositoryId, UnindexedRepository>) -> Digest {
     digester.finish()
 }
 
-/// Digests by the address of their set. Holding a `Weak` guarantees that a changed set gets a new
-/// address.
+/// Cached digests, keyed by the memory address of each set. Holding a `Weak` guarantees that a changed set gets a
+/// new address.
 struct SetDigests<T>(Mutex<Vec<(Weak<T>, Digest)>>);
 
 impl<T> Default for SetDigests<T> {

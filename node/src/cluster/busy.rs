@@ -11,14 +11,14 @@ use parking_lot::Mutex;
 pub struct Busy(Mutex<HashMap<NodeName, Instant>>);
 
 impl Busy {
-    /// Records that a node asked for a pause of `again_after`.
+    /// Records that a node must get no searches for the duration `again_after`.
     pub fn pause(&self, node: &NodeName, again_after: Duration) {
         let mut until = self.0.lock();
         until.retain(|_, until| *until > Instant::now());
         until.insert(node.clone(), Instant::now() + again_after);
     }
 
-    /// Returns the rest of a node's pause.
+    /// Returns the time until a node accepts searches again.
     pub fn left(&self, node: &NodeName) -> Option<Duration> {
         let left = self.0.lock().get(node)?.saturating_duration_since(Instant::now());
         (!left.is_zero()).then_some(left)

@@ -10,7 +10,7 @@ pub enum OperationError {
     NoSuchShard { shard: u32, shards: usize },
     #[error("there is no node `{name}` in the cluster; there are: {members}")]
     NoSuchNode {
-        /// The requested name, shortened.
+        /// The node name from the request, truncated.
         name: String,
         members: String,
     },

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 /// Number of recent response times from which [`Hedging::bound`] is derived.
 const RECENT: usize = 256;
-/// The bound is this multiple of the usual response time.
+/// A node counts as slow after this multiple of the usual response time.
 const BOUND_FACTOR: u32 = 3;
 /// The usual response time is this percentile of recent answers, in thousandths.
 const USUAL_PER_MILLE: usize = 950;
@@ -22,7 +22,7 @@ const BURST: f64 = 10.0;
 #[derive(Debug)]
 pub struct Hedging {
     least: Duration,
-    /// Hedged calls per call, from 0 to 1.
+    /// Maximum ratio of hedged calls to all calls, from 0 to 1.
     share: f64,
     known: Mutex<HedgingState>,
 }
@@ -32,12 +32,12 @@ struct HedgingState {
     /// Ring buffer of response times.
     recent: Vec<Duration>,
     oldest: usize,
-    /// Hedged calls that are allowed now.
+    /// The remaining budget, in hedged calls.
     allowed: f64,
 }
 
 impl Hedging {
-    /// `least` is the minimal bound; `percent` limits the share of hedged calls.
+    /// `least` is the minimum of [`Self::bound`]; `percent` limits the share of hedged calls.
     pub fn new(least: Duration, percent: u64) -> Self {
         Self { least, share: percent as f64 / 100.0, known: Mutex::default() }
     }

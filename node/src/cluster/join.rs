@@ -247,8 +247,7 @@ impl Cluster {
                         node = %cluster.name,
                         "another node with this name has started later; the node stops"
                     );
-                    // Exit without an error: a restart of this node would stop the other node in
-                    // turn.
+                    // Exit without an error: if this node were restarted, it would in turn supersede the other node.
                     stop.begin();
                 }
                 () = cluster.publish_facts() => {}
@@ -294,8 +293,7 @@ impl Cluster {
         }
     }
 
-    /// Waits until a shard map shows that the Raft group was recovered without this disk, which
-    /// belongs to the earlier group.
+    /// Waits until a shard map shows that the Raft group was recovered while this disk still belongs to the old group.
     async fn wait_until_group_is_replaced(&self) {
         let mut maps = self.router.watch();
         loop {

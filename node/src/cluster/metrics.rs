@@ -1,5 +1,3 @@
-//! Metrics of the cluster.
-
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -417,7 +415,7 @@ impl ClusterMetrics {
         self.forwards.get_or_create(&OutcomeLabels { outcome: "answered" }).inc();
     }
 
-    /// Counts an operation that was refused because too many are being forwarded.
+    /// Counts an operation that was refused because too many operations are being forwarded to other nodes.
     pub fn forward_shed(&self) {
         self.forwards.get_or_create(&OutcomeLabels { outcome: "shed" }).inc();
     }

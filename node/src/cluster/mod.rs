@@ -149,7 +149,7 @@ pub struct Cluster {
     folder: PathBuf,
     /// Version of the shard map that was on the disk at the start; 0 for none.
     saved_version: u64,
-    /// Why there was no usable map on the disk.
+    /// The reason why the disk had no usable shard map at the start.
     saved_map_error: Option<String>,
     grpc: SocketAddr,
     constant_facts: Facts,
@@ -176,7 +176,7 @@ pub struct Cluster {
     peer_timeout: Duration,
 }
 
-/// The listener for calls of other nodes, before it is served.
+/// The bound listener for calls from other nodes, not yet accepting connections.
 pub struct Calls {
     listener: TcpListener,
     certificates: Option<Arc<NodeCertificates>>,
@@ -283,7 +283,7 @@ impl Cluster {
         is_complete
     }
 
-    /// Returns whether the shard map names other nodes, and none of them gossips.
+    /// Returns whether the shard map names other nodes, but gossip has reached none of them.
     fn is_cut_off(&self) -> bool {
         let is_other = |name: &NodeName| *name != self.name;
         let is_present = |peer: &Peer| is_other(&peer.name) && !peer.gone();

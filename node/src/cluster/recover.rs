@@ -52,7 +52,7 @@ pub enum RecoverError {
         "{leader} leads and the voters agree on changes: there is nothing to recover; start this node as usual"
     )]
     Works { leader: NodeName },
-    /// The old group would elect a leader.
+    /// A majority of the voters is reachable, so the old group can elect a leader.
     #[error(
         "{reachable} of {voters} voters can be reached, including this node ({names}): that is a majority; start this node as usual"
     )]
@@ -168,7 +168,7 @@ impl PreparedRecovery {
             made_at: OffsetDateTime::now_utc(),
         });
         let map = known.clone().recreated(mine.number, &epochs);
-        // The configured address will do: once the node runs, gossip spreads its real one.
+        // The configured address is sufficient: once the node runs, gossip spreads its actual address.
         let address = config.cluster_listen.0.to_string();
         let node = RaftNode { name, address };
         let running = around.answered.into_keys().collect();
@@ -179,7 +179,7 @@ impl PreparedRecovery {
     ///
     /// # Errors
     ///
-    /// [`RecoverError::Done`] if another node was faster; failures of cold storage and the disk.
+    /// [`RecoverError::Done`] if another node has recovered the group first; failures of cold storage and the disk.
     pub async fn carry_out(self) -> Result<(), RecoverError> {
         start::same_cluster(&self.claim, &self.cold.claim(&self.claim).await?)?;
         if !self.is_claimed {
@@ -390,7 +390,7 @@ pub enum RecoverRefusal {
     NoVoters,
     #[error("{name} is no voter of the Raft group; voters are {voters}")]
     NoVoter {
-        /// The requested name, shortened.
+        /// The node name from the request, truncated.
         name: String,
         voters: String,
     },

@@ -61,8 +61,7 @@ impl Cluster {
                 let written = tokio::task::spawn_blocking(move || write(&folder, &map)).await;
                 match written.map_err(io::Error::other).flatten() {
                     Ok(()) => saved = version,
-                    // The next change triggers another attempt. An older map serves the purpose,
-                    // too.
+                    // The next change triggers another attempt. Until then, the older map on the disk is still usable.
                     Err(error) => {
                         tracing::warn!(%error, "cannot save the shard map")
                     }

@@ -59,7 +59,7 @@ impl Cluster {
             }
             last = round.last().map(|node| node.name.clone());
             let calls = round.into_iter().map(async |node| {
-                // No map has a higher version, so the answer is empty.
+                // Requesting a map newer than `u64::MAX` tests the connection without transferring a map.
                 let called = self.peers.pull_map(&node, u64::MAX, DEADLINE).await;
                 (node.name, called.err().map(|error| error.detail))
             });

@@ -83,7 +83,7 @@ struct Scheduler {
     failed: HashMap<RepositoryId, (Instant, Duration)>,
     /// Shards for which `queue_missed_pushes` has run under the current epoch.
     caught_up: Vec<Option<Fence>>,
-    /// Whether the last reading of the queue failed. An outage is logged once.
+    /// Whether the last read of the queue failed, so that an outage is logged only once.
     is_failing: bool,
 }
 

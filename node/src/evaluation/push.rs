@@ -293,7 +293,7 @@ impl Changes {
             ranges_per_document: MAX_RESULTS,
             ..Limits::default()
         };
-        // The index holds one repository, and the owner may see it.
+        // No permission filter is needed: the index holds one repository, which the alert's owner may see.
         let request = SearchRequest::new(&watch.alert.query, Visible::All);
         let answer = index.search(&SearchRequest { page_size: MAX_RESULTS, limits, ..request })?;
         let is_limit = |reason| matches!(reason, SkipReason::ShardTimeout | SkipReason::MatchLimit);

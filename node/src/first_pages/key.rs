@@ -5,7 +5,7 @@ use aeterna_repo::RepoManager;
 
 use crate::cache::{Digester, Key, Kind, RepositorySets};
 
-/// Shards with the states of their snapshots.
+/// Each shard's number, with a value that identifies the state of its snapshot.
 pub type States = Vec<(u32, u64)>;
 
 /// Returns the cache key for a request, and the states of the shards that it searches. Returns
@@ -19,7 +19,7 @@ pub fn key_of(
     manager: &RepoManager,
     request: &SearchRequest,
 ) -> Option<(Key, States)> {
-    // No `..` here, so that a new field causes a compile error until it is considered.
+    // The pattern has no `..`, so that a new field causes a compile error until it is added to the key or ignored.
     let SearchRequest {
         query,
         visible,
@@ -58,7 +58,7 @@ pub fn key_of(
         Visible::Only(ids) => Some(sets.of_ids(ids)?),
     };
     let unindexed = sets.of_unindexed(unindexed)?;
-    // Read the states after the visible repositories, in the same order as every search.
+    // Like a search, read the visible repositories first and the states of the shards second.
     let states = states(manager, shards.as_deref())?;
     let options = (page_size, context_lines, chunks, facets, facet_values, require_complete);
     let budgets = (bytes, matches, documents, ranges_per_document, line_bytes);

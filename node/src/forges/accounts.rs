@@ -73,7 +73,7 @@ impl Forges {
     ) -> Result<(), ManagerError> {
         let caller = caller_of(&collection(&connection.tenant, ACCOUNTS));
         match (self.accounts_of(connection).await?, wants_issues(connection)) {
-            // On a sync, the node that owns the documents removes them, as they have no source.
+            // The sync makes the owning node remove the documents, because their source is gone.
             (Some(id), false) => self.sync(id).await,
             (None, true) => {
                 let Some(id) = local_repository_id(self.cluster.as_deref()) else { return Ok(()) };

@@ -121,7 +121,7 @@ impl Forges {
         issues.extend(self.accounts_of(connection).await?);
         catalog.disconnect(connection.id).await.map_err(ManagerError::from)?;
         for id in issues {
-            // On a sync, the node that owns the documents removes them, as they have no source.
+            // The sync makes the owning node remove the documents, because their source is gone.
             self.sync(id).await?;
         }
         Ok(())

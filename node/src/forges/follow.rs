@@ -142,8 +142,7 @@ impl Forges {
         }
     }
 
-    /// Returns the id for a new repository, or `None` if its shard is another node's, which then
-    /// adds it.
+    /// Returns the id for a new repository, or `None` if another node owns its shard and will add the repository.
     fn new_id_here(&self, pending: &PendingRepository) -> Option<RepositoryId> {
         let (tenant, name) = (&pending.tenant, &pending.connected.name);
         let Some(cluster) = &self.cluster else {

@@ -44,7 +44,7 @@ pub(super) const NAMES: u64 = 0;
 #[derive(Default)]
 pub struct Issues(OnceLock<(Weak<Forges>, Handle)>);
 
-/// How far the issues of a repository have been read.
+/// Progress of reading a repository's issues. A pass is one traversal of the forge's list of changed issues.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 struct Cursor {
@@ -76,7 +76,7 @@ struct IssueSource {
     forge: Box<dyn Forge>,
     repository: ListedRepository,
     runtime: Handle,
-    /// Whether new accounts participate in the issues.
+    /// Whether the issues that were read have participants that were not known before.
     has_new_accounts: AtomicBool,
 }
 
@@ -95,11 +95,8 @@ impl Issues {
 
 impl DocumentSource for Issues {
     fn open(&self, address: &str) -> Result<Box<dyn Documents>, ManagerError> {
-        let away = || {
-            ManagerError::Internal(
-                "cannot read issues before the forges are initialised".to_owned(),
-            )
-        };
+        let away =
+            || ManagerError::Internal("reading issues before the forges are set up".to_owned());
         let (forges, runtime) = self.0.get().ok_or_else(away)?;
         let forges = forges.upgrade().ok_or(ManagerError::ShuttingDown)?;
         if let Some(connection) = address.strip_prefix(accounts::PREFIX) {
@@ -235,7 +232,7 @@ impl IssueSource {
         into: &mut dyn DocumentSink,
     ) -> Result<(), ManagerError> {
         let catalog = self.forges.manager.catalog();
-        // The cursor that lists these messages has been saved, so they can be deleted.
+        // The saved cursor shows that these webhook notifications were processed, so they can be deleted.
         let known = std::mem::take(&mut cursor.notified);
         catalog.delete_issue_notifications(self.connection, &self.repository.id, &known).await?;
         for (key, message) in self.run_query().await? {
@@ -258,7 +255,7 @@ impl IssueSource {
         Ok(())
     }
 
-    /// Removes an issue or pull request. Its key may not reveal which of the two it is.
+    /// Removes an issue or pull request. The key alone may not show whether it is an issue or a pull request.
     fn remove(&self, key: u64, into: &mut dyn DocumentSink) -> Result<(), ManagerError> {
         let tickets = self.tickets()?;
         for (kind, is_pull) in [(TicketKind::Issue, false), (TicketKind::PullRequest, true)] {

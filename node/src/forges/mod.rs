@@ -156,8 +156,7 @@ impl Forges {
         self.sync(id).await
     }
 
-    /// Schedules an immediate scan of a forge. With `has_new_members`, the scan also reloads the
-    /// read permissions.
+    /// Schedules an immediate scan of a forge. With `has_new_members`, the scan also reloads the read permissions.
     pub async fn request_scan(
         &self,
         connection: Uuid,
@@ -195,7 +194,7 @@ fn filter_of(connection: &Connection) -> ConnectionFilter {
     serde_json::from_str(&connection.filter).unwrap_or_default()
 }
 
-/// Returns the caller for work that the node does for a tenant on its own.
+/// Returns the caller for the node's background work on behalf of a tenant.
 fn caller_of(tenant: &str) -> Caller {
     Caller { tenant: tenant.to_owned(), sign_in: SignIn::Node, ..Caller::local() }
 }

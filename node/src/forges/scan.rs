@@ -34,7 +34,7 @@ pub(super) const RETRIES: (Duration, Duration) =
     (Duration::from_secs(10), Duration::from_secs(3600));
 /// How long read permissions from GitHub are cached, as it allows only 5,000 requests per hour.
 const GITHUB_READERS_TTL: Duration = Duration::from_secs(3600);
-/// Age after which no further push can get the same timestamp, with a margin for clock skew.
+/// A push time older than this is final: no later push can get the same timestamp, even with clock skew.
 const SETTLES_IN: time::Duration = time::Duration::seconds(20);
 /// Read permissions with the time of their query, by connection and the forge's repository id.
 pub(super) type ReaderCache = HashMap<(Uuid, String), (Instant, Readers)>;
@@ -226,7 +226,6 @@ impl Forges {
         Ok(())
     }
 
-    /// Extends this node's reservation of the connection.
     async fn extend_lease(
         &self,
         connection: &Connection,
@@ -312,7 +311,8 @@ impl Forges {
             }
         }
         if !shown.is_empty() {
-            // Update the readers first, as they are the basis of the restrictions.
+            // The readers are stored above, before the restrictions end, because restrictions are derived from the
+            // readers.
             catalog.end_restrictions(connection, &shown).await?;
         }
         if !problems.is_empty() {

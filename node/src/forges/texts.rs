@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use aeterna_forge::ListedRepository;
 
-/// GitHub allows 20 topics per repository.
+/// Generous limit: GitHub allows 20 topics per repository.
 const MAX_TOPICS: usize = 100;
 /// Characters per topic; GitLab allows the same.
 const MAX_TOPIC: usize = 255;

@@ -43,7 +43,7 @@ struct Hedge {
 }
 
 enum Next {
-    /// A message of the node itself; `None` if the connection was lost.
+    /// A message from the node that was called first; `None` if the connection was lost.
     Own(Option<Message>),
     /// A message of the hedged call with this index; `None` if the connection was lost.
     Hedge(usize, Option<Message>),
@@ -188,9 +188,8 @@ impl Gathering<'_> {
         Ok(())
     }
 
-    /// Returns whether a message shows that its node does not support searches of the history. Such
-    /// a node refuses a query that this node has found valid, or searches the code for the query's
-    /// text.
+    /// Returns whether a message shows that its node cannot search the history. An older node either refuses a valid
+    /// history query, or runs it as a code search.
     fn lacks_history(&self, part: &Message) -> bool {
         let is_of_history = || history_kind(&self.request.query).is_some();
         match part {

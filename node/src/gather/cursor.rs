@@ -38,7 +38,7 @@ pub struct NodeCursor {
     pub node: NodeName,
     /// The node's shards, with their epochs.
     pub shards: Vec<(u32, u64)>,
-    /// The cursor that the node itself has made.
+    /// The node's own cursor, which is opaque here.
     pub cursor: String,
 }
 

@@ -7,7 +7,7 @@ use aeterna_index::search::SearchError;
 
 use crate::api::problem::Refusal;
 
-/// Error code of a response that must be complete and is not.
+/// Error code for an incomplete response to a request with `require_complete`.
 pub const INCOMPLETE: &str = "incomplete";
 
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +52,7 @@ impl GatherError {
         }
     }
 
-    /// Returns whether the request refers to something that has expired.
+    /// Returns whether the request's cursor or another resource that it refers to has expired.
     pub fn is_gone(&self) -> bool {
         match self {
             Self::Search(error) => matches!(error, SearchError::ExpiredCursor),

@@ -143,7 +143,7 @@ pub fn search(
         page,
         calls: Vec::new(),
         away: Vec::new(),
-        // Searches of the past are not hedged: copies of shards have no history, so their answers
+        // History searches are not hedged: copies of shards have no history, so their answers
         // would be incomplete.
         slow_after: cluster.hedging().bound().filter(|_| {
             history_kind(&request.query).is_none() && !names_past_revision(&request.query)

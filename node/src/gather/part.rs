@@ -262,7 +262,7 @@ impl PartOutput {
         self.held.lock().push(part);
     }
 
-    /// Waits for the receiver, and gives up the slot if that takes long.
+    /// Waits for the receiver. During a long wait, the search slot is released for other searches.
     fn wait<T>(&self, merging: impl Future<Output = T>) -> T {
         let runtime = Handle::current();
         match &self.slot {
@@ -288,7 +288,7 @@ impl PartOutput {
 
     /// Sends the last message, or the last one before a pause.
     fn end(&self, part: Message) {
-        // If a paused search is never resumed, its work was logged at the pause.
+        // Skip the log line if the search ends without being resumed: its work was logged at the pause.
         if !self.is_logged.swap(true, Ordering::Relaxed) {
             let elapsed = self.started.lock().elapsed();
             let (duration_ms, shards) = (elapsed.as_secs_f64() * 1e3, self.shards);

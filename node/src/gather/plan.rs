@@ -14,7 +14,7 @@ use crate::cluster::Cluster;
 
 #[derive(Debug)]
 pub struct Plan {
-    /// Hash of the query and whether facets are wanted.
+    /// Hash of the query and of the request's `facets` flag.
     pub request: u64,
     pub assignments: Vec<Assignment>,
     /// Shards that no node serves.

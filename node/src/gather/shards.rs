@@ -133,7 +133,7 @@ fn classify(
                 stale.push(*shard);
             }
         } else if is_newest(manager.searches(*shard)) {
-            // This node became the owner of its copy between the two checks.
+            // This node held a copy of the shard, and became its owner between the two checks.
             local.serving.push(*shard);
         } else {
             // A shard that is open under an older epoch belongs to another node now. A shard that

@@ -15,7 +15,7 @@ pub const FILES_PER_BLOCK: usize = 32;
 pub const SYMBOLS_PER_BLOCK: usize = 2048;
 /// Maximum size of a block before compression.
 pub const MAX_BLOCK_BYTES: u64 = 64 << 20;
-/// Keys are only compared among words with the same text, so three bytes of a varint are enough.
+/// Bits of a symbol's key. Keys are only compared among words with the same text, so a three-byte varint is enough.
 pub const KEY_BITS: u32 = 21;
 const COMPRESSION_LEVEL: i32 = 12;
 

@@ -21,7 +21,6 @@ const DEADLINE: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug)]
 pub struct VaultSettings {
     pub address: Url,
-    /// Namespace, for servers that have them.
     pub namespace: Option<String>,
     /// PEM file with a certificate authority that is trusted besides the system's.
     pub certificates: Option<PathBuf>,
@@ -56,7 +55,6 @@ pub(super) struct Vault {
     session: Mutex<Option<VaultSession>>,
 }
 
-/// A client that has signed in.
 #[derive(Clone)]
 struct VaultSession(Arc<VaultClient>);
 
@@ -212,7 +210,7 @@ impl Endpoint for MountRequest {
     }
 }
 
-/// Returns the server's first message, or the root cause.
+/// Returns the first error message in Vault's response, or else the error's root cause.
 fn reason(error: &ClientError) -> String {
     if let ClientError::APIError { code, errors } = error {
         let first = errors.first().map(|text| text.trim().chars().take(200).collect::<String>());

@@ -99,7 +99,7 @@ fn impossible_values_cause_warnings() {
     ] {
         let policies = evaluator(&policy).unwrap();
         let warnings: Vec<_> = policies.warnings().iter().map(ToString::to_string).collect();
-        // Values that were in force before may stay.
+        // An impossible value is accepted if the previous policies already had it.
         assert_eq!(policies.check_values(&evaluator(PERMIT).unwrap()).is_err(), expected.is_some());
         assert_eq!(policies.check_values(&policies), Ok(()));
         match expected {
@@ -157,7 +157,7 @@ fn the_deepest_policies_are_read_and_evaluated() {
 
 #[test]
 fn documents_may_have_policies_of_the_same_name() {
-    // While a file is renamed, the new one may appear before the old one disappears.
+    // While a file is renamed, the new name may appear before the old name disappears.
     let named = format!(r#"@id("everyone") {PERMIT}"#);
     assert!(PolicyEvaluator::new(&documents(&[("a.cedar", &named), ("b.cedar", &named)])).is_ok());
 }

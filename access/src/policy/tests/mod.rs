@@ -15,7 +15,7 @@ use uuid::Uuid;
 use super::{PolicyError, PolicyEvaluator, RepositoryAttributes};
 use crate::caller::{Caller, SignIn};
 
-/// Creates a set of one document, `test.cedar`.
+/// Creates an evaluator from a single document, `test.cedar`.
 fn evaluator(policies: &str) -> Result<PolicyEvaluator, PolicyError> {
     PolicyEvaluator::new(&documents(&[("test.cedar", policies)]))
 }

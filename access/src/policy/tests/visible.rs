@@ -25,8 +25,7 @@ static TOPICS: LazyLock<[Vec<String>; 4]> = LazyLock::new(|| {
     [topics(&[]), topics(&["secret"]), topics(&["payments"]), topics(&["payments", "secret"])]
 });
 
-/// Conditions that read a repository in every way: its attributes, the repository itself, and attributes that some
-/// lack.
+/// Conditions that cover each way to read a repository: its attributes, the entity itself, and optional attributes.
 const CONDITIONS: [&str; 27] = [
     "resource.public",
     "resource.fork",

@@ -21,7 +21,8 @@ const FEW_PAGES: u32 = 10;
 /// Interval at which the list is read while nothing changes.
 pub(super) const QUIET_INTERVAL_SECONDS: i64 = 3600;
 
-/// Time and length of the last reading of the list, and the progress of an unfinished reading.
+/// Time and length of the last comparison with the forge's full issue list, and the progress of an unfinished
+/// comparison.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Inventory {
