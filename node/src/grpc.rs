@@ -25,8 +25,8 @@ use crate::http::search::{number_of, permit_of};
 use crate::http::{AppState, forward};
 use crate::telemetry::traces;
 
-/// How long a part of another node's search waits for a slot. The wait is short, as other nodes may
-/// hold the same shards.
+/// How long a search on behalf of another node waits for a slot. The wait is short, as other nodes may hold the same
+/// shards.
 const PART_WAIT: Duration = Duration::from_secs(1);
 
 pub struct NodeService {
@@ -66,7 +66,7 @@ fn calling_node<T>(request: &Request<T>) -> Result<NodeName, Status> {
     node.map(|node| node.0.clone()).ok_or_else(|| Status::unauthenticated("nobody calls"))
 }
 
-/// Encodes a problem in the status, from which the calling node reads it.
+/// Converts a problem to a gRPC status, from which the calling node decodes it again.
 fn refused(problem: Problem) -> Status {
     let refusal = problem.into_refusal();
     let details = json(&refusal).into();

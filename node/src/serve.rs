@@ -85,7 +85,7 @@ pub enum ServeError {
     Database(String),
     #[error("cannot open the data folder {data}: {source}")]
     Open { data: PathBuf, source: Box<ManagerError> },
-    /// In a cluster, a repository's node is chosen only after the node has joined.
+    /// In a cluster, a repository can be assigned to an owner only after this node has joined.
     #[error(
         "`--index` is for a node alone; start this one without, and then run `aeterna repo add`"
     )]
@@ -218,7 +218,7 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     let issues = Arc::new(Issues::default());
     let opened = tokio::select! {
         opened = open(&config, starting, Arc::clone(&issues)) => opened?,
-        // Nothing has been started yet that needs an orderly end.
+        // Nothing that needs a graceful shutdown has started yet.
         () = stop.asked.cancelled() => return Ok(()),
     };
     let OpenedNode { manager, opening, cluster_metrics, metrics } = opened;
@@ -229,8 +229,8 @@ async fn run_opened<F: Future<Output = ()> + Send + 'static>(
                 opening.join(&config, ports.address, Arc::clone(&manager), cluster_metrics);
             tokio::select! {
                 joined = joined => joined.map(|(cluster, calls)| (Some(cluster), Some(calls)))?,
-                // On a full disk, the Raft log waits for space. The node has no shards to hand over
-                // yet.
+                // Joining can block, because the Raft log waits for space on a full disk. The node has no shards to
+                // hand over yet.
                 () = stop.asked.cancelled() => {
                     end(manager, None, stop, timeout).await;
                     return Ok(());
@@ -325,8 +325,7 @@ async fn open(
     (remotes.archive, remotes.idle) = (archive, config.idle_days());
     let manager = loop {
         match RepoManager::open_with(manager.clone(), remotes.clone()).await {
-            // In a cluster, the other nodes go on without the database, and this node joins them
-            // when it is back.
+            // A cluster keeps running without its database, so wait for the database instead of failing.
             Err(error) if opening.is_some() && error.is_catalog_away() => {
                 starting.waits_for(format!("the database: {error}"));
                 tokio::time::sleep(RETRY).await;

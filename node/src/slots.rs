@@ -15,7 +15,7 @@ const RELEASE_AFTER: Duration = Duration::from_millis(100);
 
 static SLOW_CLIENTS: Semaphore = Semaphore::const_new(MAX_SLOW_CLIENTS);
 
-/// The slot of a running search, which must hold a permit of the semaphore.
+/// The slot of a running search. The search must hold a permit of `slots` while this value exists.
 #[derive(Debug)]
 pub struct Slot {
     slots: Arc<Semaphore>,

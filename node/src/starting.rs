@@ -1,5 +1,4 @@
-//! The state of a node that is still opening. In a cluster it may wait for cold storage and the
-//! database.
+//! The state of a node during startup. In a cluster, the node may wait for cold storage and the database.
 
 use std::sync::Arc;
 use std::time::Instant;

@@ -10,11 +10,11 @@ use tokio_util::sync::CancellationToken;
 
 #[derive(Clone, Debug, Default)]
 pub struct Stop {
-    /// Accept no new work.
+    /// Cancelled when the shutdown begins: accept no new work.
     pub asked: CancellationToken,
-    /// Stop waiting for running work.
+    /// Cancelled to stop waiting for running work.
     pub forced: CancellationToken,
-    /// No work is left; only responses may still be sent.
+    /// Cancelled when no work is left; only responses may still be sent.
     pub drained: CancellationToken,
     signalled: Arc<AtomicBool>,
     asked_at: Arc<OnceLock<Instant>>,

@@ -11,13 +11,12 @@ use utoipa::ToSchema;
 
 use super::time_of;
 
-/// The caller of a request.
+/// The identity and permissions of the caller.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Me {
     /// Name of the person or service.
     pub principal: String,
-    /// Tenant of the caller.
     pub tenant: String,
     /// Roles of the caller, such as `developer`.
     pub roles: BTreeSet<String>,
@@ -53,11 +52,10 @@ fn names(scopes: &BTreeSet<Scope>) -> BTreeSet<String> {
     scopes.iter().map(|scope| scope.as_str().to_owned()).collect()
 }
 
-/// A token to create.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct TokenRequest {
-    /// Purpose of the token.
+    /// Free text that says what the token is for.
     pub description: String,
     /// Principal of the token; default: the caller. Any other principal needs the action `ManageTokens`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -81,31 +79,27 @@ pub struct TokenRequest {
     pub expires_in_days: Option<u32>,
 }
 
-/// A token without its secret.
+/// An API token, without its secret.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Token {
-    /// Id for revoking the token.
+    /// Identifies the token in the request that revokes it; not a secret.
     pub id: String,
-    /// Principal of the token.
+    /// The person or service that requests with this token act as.
     pub principal: String,
-    /// Purpose of the token.
     pub description: String,
-    /// Roles that the token grants.
     pub roles: BTreeSet<String>,
-    /// Groups that the token grants membership in.
     pub groups: BTreeSet<String>,
     /// Scopes of the token; null allows everything that the roles allow.
     pub scopes: Option<BTreeSet<String>>,
-    /// When it was created.
     pub created_at: String,
-    /// Who created it.
+    /// The principal who created the token, which may differ from `principal`.
     pub created_by: String,
-    /// When it expires; null for never.
+    /// Null if the token never expires.
     pub expires_at: Option<String>,
-    /// When it was last used, to the minute.
+    /// Accurate to a minute; null if the token was never used.
     pub last_used_at: Option<String>,
-    /// When it was revoked.
+    /// Null unless the token was revoked.
     pub revoked_at: Option<String>,
 }
 
@@ -133,7 +127,6 @@ impl From<TokenRecord> for Token {
 pub struct CreatedToken {
     /// The secret, for `Authorization: Bearer …`. It is shown only once.
     pub secret: String,
-    /// The other properties of the token.
     pub token: Token,
 }
 
@@ -141,25 +134,23 @@ pub struct CreatedToken {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TokenList {
-    /// The tokens on this page.
     pub tokens: Vec<Token>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
 }
 
-/// A version of the policies.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PolicyVersion {
     /// Version number; 0 for the built-in policies.
     pub version: u64,
-    /// When it was stored.
+    /// Missing for the built-in policies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created_at: Option<String>,
-    /// Who stored it.
+    /// The principal who stored this version; missing for the built-in policies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created_by: Option<String>,
-    /// Description of the change.
+    /// The author's description of the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comment: Option<String>,
 }
@@ -175,14 +166,12 @@ impl From<StoredVersion> for PolicyVersion {
     }
 }
 
-/// Policies, with their version.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Policies {
-    /// Number, author and time of this version.
     #[serde(flatten)]
     pub version: PolicyVersion,
-    /// Cedar texts by the names of their documents.
+    /// Cedar source text by document name.
     pub documents: BTreeMap<String, String>,
 }
 
@@ -196,17 +185,17 @@ impl From<PolicySet> for Policies {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PolicyVersionList {
-    /// The last hundred versions.
+    /// At most the newest 100.
     pub versions: Vec<PolicyVersion>,
 }
 
-/// Policies to put in force.
+/// A new set of policies, which replaces the current set.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct PolicyRequest {
     /// The complete set of policies: Cedar texts by document name.
     pub documents: BTreeMap<String, String>,
-    /// Description of the change.
+    /// Description of the change, shown in the list of versions.
     #[serde(default)]
     pub comment: String,
     /// The version to replace; the request fails with 409 if another one is in force. Default: the
@@ -262,7 +251,7 @@ pub struct PolicyPreview {
     pub skipped: u64,
 }
 
-/// A permission that would change.
+/// A permission of a role or group that the proposed policies would change.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PermissionChange {
@@ -274,37 +263,33 @@ pub struct PermissionChange {
     pub action: String,
     /// Resources on which the action is allowed now: `none`, `own`, `some` or `all`.
     pub before: String,
-    /// Resources on which the action would be allowed.
+    /// Resources on which the action would be allowed; the same values as `before`.
     pub after: String,
     /// An example of an affected resource; null for a tenant or the cluster.
     pub example: Option<String>,
 }
 
-/// A decision that would be different.
+/// A recorded access decision that the proposed policies would reverse.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DecisionChange {
-    /// Tenant of the principal.
     pub tenant: String,
-    /// Name of the caller.
+    /// Name of the principal who made the request.
     pub principal: String,
     /// Name of the action, such as `ReadRepository`.
     pub action: String,
-    /// Resource of the action.
     pub resource: String,
-    /// Number of times that the decision was made.
+    /// Number of times that this decision was made in the last day.
     pub times: u64,
-    /// Time at which the decision was last made.
     pub last_at: String,
-    /// Whether it would be allowed; the policies in force decide the opposite.
+    /// Whether the proposed policies allow the action; the current policies decide the opposite.
     pub allowed: bool,
 }
 
-/// A decision to check.
+/// A hypothetical request to evaluate against the policies.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CheckRequest {
-    /// Name of the caller.
     pub principal: String,
     /// Roles to assume for the caller.
     #[serde(default)]
@@ -322,15 +307,14 @@ pub struct CheckRequest {
     pub documents: Option<BTreeMap<String, String>>,
 }
 
-/// A decision with its explanation.
+/// The access decision for a hypothetical request.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Checked {
-    /// Whether the action is allowed.
     pub allowed: bool,
     /// The policies that determined the decision.
     pub policies: Vec<String>,
-    /// The decision in a sentence.
+    /// A human-readable sentence that explains the decision.
     pub explanation: String,
 }
 
@@ -340,26 +324,22 @@ pub struct Checked {
 pub struct AuditEntry {
     /// Position of the record in the tenant's log.
     pub sequence: u64,
-    /// When it was written.
     pub at: String,
-    /// Name of the caller.
     pub principal: String,
-    /// How the principal had signed in.
+    /// The principal's sign-in method, such as `token` or `openId`.
     pub sign_in: String,
     /// Name of the action, such as `ReadRepository`.
     pub action: String,
-    /// Resource of the action.
     pub resource: String,
-    /// Whether the action was allowed.
     pub allowed: bool,
-    /// Id of the request.
+    /// The request's `X-Request-Id`, which its log lines also carry.
     pub request_id: String,
-    /// Further details.
+    /// Details as a string of JSON, such as the operation and the repository's URL.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
     /// SHA-256 of the record, which includes the hash of the previous record.
     pub hash: String,
-    /// Why the record cannot be read. If present, all other fields but the number are empty.
+    /// Why the record cannot be read. If present, all other fields except `sequence` are empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreadable: Option<String>,
 }
@@ -426,7 +406,6 @@ impl AuditEntry {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditList {
-    /// The records on this page.
     pub records: Vec<AuditEntry>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
@@ -436,9 +415,9 @@ pub struct AuditList {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditVerified {
-    /// Number of the first record that is kept.
+    /// Sequence number of the oldest record that has not expired.
     pub first: u64,
-    /// Number of the last record.
+    /// Sequence number of the newest record.
     pub last: u64,
     /// Hash of the last record. Store it elsewhere to prove later that no earlier record was changed.
     pub hash: String,
@@ -448,18 +427,16 @@ pub struct AuditVerified {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BrokenAudit {
-    /// Tenant of the log.
     pub tenant: String,
-    /// Number of the first inconsistent record; null if the stored ends of the log are
-    /// inconsistent.
+    /// Sequence number of the first inconsistent record; null if the log's stored start or end is inconsistent.
     pub sequence: Option<u64>,
-    /// Time of that record; null if it cannot be read.
+    /// Time of the record `sequence`; null if the record cannot be read.
     pub at: Option<String>,
-    /// Description of the inconsistency.
+    /// Human-readable description of the inconsistency.
     pub reason: String,
     /// Number of the last intact record before the inconsistency; null if there is none.
     pub intact: Option<u64>,
-    /// Time of that record.
+    /// Time of the record `intact`.
     pub intact_at: Option<String>,
 }
 
@@ -486,13 +463,11 @@ pub struct LoginStarted {
     pub verification_uri: String,
     /// The same page with the code filled in.
     pub verification_uri_complete: Option<String>,
-    /// When the code expires.
     pub expires_at: String,
-    /// State to send with the next request.
+    /// Opaque value to send with the next poll.
     pub session: String,
 }
 
-/// The state of a sign-in.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct LoginSession {
@@ -508,12 +483,10 @@ pub enum LoginPoll {
     Pending {
         /// Seconds to wait before the next request.
         poll_after_seconds: u64,
-        /// State to send with the next request.
+        /// Opaque value to send with the next poll.
         session: String,
     },
-    /// The person has signed in.
     SignedIn {
-        /// The credential for API requests.
         credential: Credential,
     },
 }
@@ -524,8 +497,7 @@ pub enum LoginPoll {
 pub struct Credential {
     /// Sent as `Authorization: Bearer …`.
     pub token: String,
-    /// When it expires.
     pub expires_at: String,
-    /// State for `/api/v1/login/refresh`, which renews the credential.
+    /// Opaque value to send to `/api/v1/login/refresh`, which renews the credential.
     pub session: String,
 }

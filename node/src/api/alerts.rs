@@ -31,7 +31,7 @@ pub struct AlertRequest {
     #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub teams_url: Option<Secret>,
-    /// Whether the alert has an Atom feed.
+    /// Create an Atom feed for the alert.
     #[serde(default)]
     pub feed: bool,
 }
@@ -41,7 +41,7 @@ pub struct AlertRequest {
 #[serde(rename_all = "camelCase")]
 pub struct CreatedAlert {
     pub alert: Alert,
-    /// The key that signs webhook messages, as the Standard Webhooks specification writes it.
+    /// The key that signs webhook messages, in the format of the Standard Webhooks specification.
     #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub signing_secret: Option<Secret>,
@@ -62,10 +62,9 @@ pub struct Alert {
     pub owner: String,
     /// `active` or `paused`.
     pub state: String,
-    /// The reason, if the server or an administrator paused the alert.
+    /// Why the alert is paused, if the server or an administrator paused it.
     pub problem: Option<String>,
     pub channels: Vec<AlertChannel>,
-    /// Whether the alert has an Atom feed.
     pub feed: bool,
     pub created_at: String,
     /// Time of the newest event. Only the owner sees it.
@@ -83,7 +82,7 @@ impl Alert {
         Self {
             id: alert.id.to_string(),
             channels: channels.map(described).collect(),
-            // The time would tell others about repositories that they may not see.
+            // The time would reveal activity in repositories that other readers may not see.
             last_event_at: alert.last_event_at.filter(|_| alert.owner == reader).map(time_of),
             name: alert.name,
             query: alert.query,
@@ -147,7 +146,6 @@ pub struct AlertEvent {
     pub matches: Vec<AlertMatch>,
 }
 
-/// A new match.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AlertMatch {
@@ -159,14 +157,14 @@ pub struct AlertMatch {
     pub text: String,
     /// Whether a diff removes the line.
     pub removed: bool,
-    /// The matching commit.
+    /// Id of the matching commit.
     pub commit: Option<String>,
     /// Subject of a commit, or title of an issue.
     pub title: Option<String>,
     pub author: Option<String>,
     /// Number of an issue or pull request.
     pub number: Option<u64>,
-    /// The page that shows the match: on this server, or for an issue on its forge.
+    /// URL of the page that shows the match: on this server, or on the forge for an issue.
     pub url: String,
 }
 
@@ -233,7 +231,7 @@ pub struct AlertEventList {
 pub struct AlertDelivery {
     /// The `webhook-id` or the start of the `Message-ID`, which is the same in every attempt.
     pub id: String,
-    /// Id of the event.
+    /// Id of the event that the message reports.
     pub event: String,
     pub channel: AlertChannel,
     /// `pending`, `delivered`, `failed` or `cancelled`.

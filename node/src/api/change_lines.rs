@@ -25,7 +25,7 @@ impl Change {
         format!("{} {}: {}", self.day(), name_of(&self.author), self.subject)
     }
 
-    /// Says what happened to the file, unless it was only modified.
+    /// Returns a note if the file was added, deleted or renamed.
     pub fn file_note(&self) -> Option<String> {
         match &self.old_path {
             Some(old) => Some(format!("renamed from {old}")),

@@ -13,13 +13,13 @@ use super::search::Span;
 pub struct Change {
     /// Author of the commit, such as `Ada Lovelace <ada@example.org>`.
     pub author: String,
-    /// Author date of the commit.
+    /// Git's author date: when the change was first made.
     pub authored_at: String,
     /// Name and e-mail address of the committer.
     pub committer: String,
     /// Commit date. Results are sorted by this time, newest first.
     pub committed_at: String,
-    /// The first line of its message.
+    /// The first line of the commit message.
     pub subject: String,
     /// What happened to the file, for `diff`: `added`, `deleted`, `modified` or `renamed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -33,13 +33,12 @@ pub struct Change {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MatchedHunk {
-    /// Number of the first removed line in the parent, from 1; if none is removed, of the line before.
+    /// 1-based number of the first removed line in the parent commit, or of the preceding line if the hunk removes
+    /// nothing.
     pub old_start: u32,
-    /// Number of removed lines.
     pub old_lines: u32,
-    /// Number of the first added line in the commit, like `oldStart`.
+    /// 1-based number of the first added line in the commit, or of the preceding line if the hunk adds nothing.
     pub new_start: u32,
-    /// Number of added lines.
     pub new_lines: u32,
     /// The removed lines, then the added ones. A long hunk has only the matching lines and their context.
     pub lines: Vec<ChangedLine>,
@@ -48,7 +47,6 @@ pub struct MatchedHunk {
 /// A line that a commit added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChangedLine {
-    /// Whether it was added or removed.
     pub kind: LineChange,
     /// 1-based line number: in the commit for an added line, in the parent for a removed line.
     pub line: u32,
@@ -61,13 +59,10 @@ pub struct ChangedLine {
     pub cut: bool,
 }
 
-/// Whether a commit added or removed a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LineChange {
-    /// The line is in the commit, but not in its parent.
     Added,
-    /// The line is in the parent, but not in the commit.
     Removed,
 }
 

@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Health of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Health {
@@ -33,7 +32,6 @@ pub struct ClusterStatus {
     pub cluster_id: String,
     /// Name of the node that answers.
     pub node: String,
-    /// Health of the cluster.
     pub status: Health,
     /// Reasons why the status is not green.
     pub reasons: Vec<String>,
@@ -43,19 +41,19 @@ pub struct ClusterStatus {
     /// from files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy_version: Option<u64>,
-    /// The group that agrees on the shard map.
+    /// The Raft group, which agrees on the shard map.
     pub raft: Raft,
     /// Number of shards, fixed when the cluster was made.
     pub shards: u32,
     /// All members, and all other nodes known from gossip.
     pub nodes: Vec<Node>,
-    /// Shards that are not served, or not by as many nodes as they should be.
+    /// Shards that are not served, or have too few replicas.
     pub unhealthy_shards: Vec<Shard>,
     /// Shards that are being copied to another node.
     pub moves: Vec<Move>,
     /// Shard downloads that nodes have reported.
     pub restores: Vec<Restore>,
-    /// The last failure on this node.
+    /// The most recent failure on the answering node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<Failure>,
 }
@@ -64,22 +62,21 @@ pub struct ClusterStatus {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Raft {
-    /// Role of the node: `leader`, `follower`, `candidate`, `learner`, `stopped`, `waiting` (for
-    /// disk space) or `outside`. In the last two, it knows the group's state from gossip.
+    /// Role of the node: `leader`, `follower`, `candidate`, `learner`, `stopped`, `waiting` (for disk space) or
+    /// `outside`. A node that is `waiting` or `outside` learns the group's state from gossip.
     pub role: String,
-    /// Current Raft term of the node.
+    /// The Raft term that the answering node is in.
     pub term: u64,
     /// Name of the leader; missing while there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
-    /// Names of the voters.
     pub voters: Vec<String>,
     /// Voters that are known to have returned without their disk. Their votes are reassigned.
     #[serde(default)]
     pub lost_voters: Vec<String>,
     /// Position of the last entry in this node's log.
     pub last_log: u64,
-    /// Position up to which a majority has the log, as far as the node knows.
+    /// Position of the last entry that this node knows to be stored by a majority.
     pub committed: u64,
     /// Position up to which this node has applied the log.
     pub applied: u64,
@@ -104,7 +101,7 @@ pub struct RecoverPlan {
     pub node: String,
     /// Voters that still run, and join the new group once they have restarted.
     pub stays: Vec<String>,
-    /// Whether this is only a plan.
+    /// If true, the recovery was only checked and nothing was changed.
     pub dry_run: bool,
 }
 
@@ -112,22 +109,21 @@ pub struct RecoverPlan {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Node {
-    /// Name of the node.
     pub name: String,
     /// `alive`, `suspected` (slow to answer), `joining` (known, but no heartbeat seen yet),
     /// `draining`, `left` or `dead`.
     pub state: String,
     /// Changes at each start; 0 for a node that is unknown to gossip.
     pub generation: u64,
-    /// Address of its HTTP API.
+    /// Address of the node's HTTP API.
     pub http: String,
-    /// Its gRPC address for other nodes.
+    /// Address of the node's gRPC service, which other nodes call.
     pub grpc: String,
-    /// Its gossip address.
+    /// UDP address for gossip.
     pub gossip: String,
-    /// Version of its program.
+    /// The Aeterna release that the node runs.
     pub version: String,
-    /// Milliseconds since its last heartbeat; missing if none was seen.
+    /// Milliseconds since the node's last heartbeat; missing if none was seen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heartbeat_age_ms: Option<u64>,
     /// Suspicion level of the phi accrual failure detector; missing without enough heartbeats.
@@ -135,17 +131,16 @@ pub struct Node {
     pub phi: Option<f64>,
     /// Processor load, in thousandths of all processors.
     pub load_permille: u32,
-    /// Size of its data disk, in bytes.
+    /// Size of the node's data disk, in bytes.
     pub disk_total: u64,
-    /// Free bytes on its data disk.
+    /// Free bytes on the node's data disk.
     pub disk_free: u64,
-    /// Number of shards that it owns.
+    /// Number of shards that the shard map assigns to the node as their owner.
     pub shards_owned: u32,
     /// Number of shards of which the node holds a copy.
     pub shards_replicated: u32,
     /// Number of shards that the node reports as served.
     pub shards_serving: u32,
-    /// Whether the node is a Raft voter.
     pub voter: bool,
 }
 
@@ -153,7 +148,6 @@ pub struct Node {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Shard {
-    /// Number of the shard.
     pub shard: u32,
     /// Grows by one with each change of owner.
     pub epoch: u64,
@@ -162,38 +156,36 @@ pub struct Shard {
     pub owner: Option<String>,
     /// The nodes that hold copies.
     pub replicas: Vec<String>,
-    /// The node that the shard is pinned to.
+    /// The node that the shard is pinned to; rebalancing does not move a pinned shard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pin: Option<String>,
     /// The target node of a move in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moving_to: Option<String>,
-    /// `serving`, `suspected` (served, by a node that is slow to answer or gone), `read-only` (searched, and not
-    /// indexed until the database answers), `restoring`, `unavailable` or `unassigned`.
+    /// `serving`, `suspected` (the owner's heartbeat is overdue), `read-only` (searchable, but not updated until the
+    /// database answers), `restoring`, `unavailable` or `unassigned`.
     pub state: String,
     /// What an unhealthy shard is waiting for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
-    /// Size of its index in bytes, as reported by the owner.
+    /// Size of the shard's index in bytes, as reported by the owner.
     pub bytes: u64,
 }
 
-/// A shard move.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Move {
-    /// Number of the shard.
     pub shard: u32,
     /// The current owner.
     pub from: String,
-    /// The target node.
+    /// The future owner.
     pub to: String,
-    /// Bytes of its index.
+    /// Size of the shard's index, in bytes.
     pub bytes: u64,
     /// Bytes copied so far.
     #[serde(default)]
     pub bytes_done: u64,
-    /// Estimated milliseconds until the end; missing while the speed is unknown.
+    /// Estimated milliseconds until the move is complete; missing while the speed is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remaining_ms: Option<u64>,
 }
@@ -202,30 +194,25 @@ pub struct Move {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Restore {
-    /// Number of the shard.
     pub shard: u32,
-    /// Name of the downloading node.
     pub node: String,
     /// Bytes downloaded so far.
     pub bytes_done: u64,
     /// Total bytes to download.
     pub bytes_total: u64,
-    /// Estimated milliseconds until the end; missing while the speed is unknown.
+    /// Estimated milliseconds until the download is complete; missing while the speed is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remaining_ms: Option<u64>,
 }
 
-/// A failure on a node.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Failure {
-    /// Time of the failure.
     pub at: String,
     /// What failed, and why.
     pub message: String,
 }
 
-/// All shards.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ShardList {
@@ -235,7 +222,6 @@ pub struct ShardList {
     pub shards: Vec<Shard>,
 }
 
-/// All nodes.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeList {
@@ -243,32 +229,28 @@ pub struct NodeList {
     pub nodes: Vec<Node>,
 }
 
-/// A rebalancing plan.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Rebalance {
-    /// Whether it is only a plan.
+    /// If true, the moves were only planned and none was started.
     pub dry_run: bool,
-    /// Shards that move.
     pub moves: Vec<Move>,
     /// Total size of the moved shards, in bytes.
     pub bytes: u64,
-    /// What each node holds before and after.
+    /// Each node's share before and after the moves.
     pub nodes: Vec<Balance>,
 }
 
-/// The shards of a node before and after a rebalancing.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Balance {
-    /// Name of the node.
     pub name: String,
-    /// Shards that it owns.
+    /// Number of shards that the node owns now.
     pub shards_before: u32,
-    /// Shards that it will own.
+    /// Number of shards that the node will own after the moves.
     pub shards_after: u32,
-    /// Size of its shards now, in bytes.
+    /// Total size of the node's shards now, in bytes.
     pub bytes_before: u64,
-    /// Size of its shards afterwards, in bytes.
+    /// Total size of the node's shards after the moves, in bytes.
     pub bytes_after: u64,
 }

@@ -10,7 +10,6 @@ use utoipa::ToSchema;
 use super::history::{Commit, commit_time};
 use super::repos::TreeEntry;
 
-/// A commit with its message and parents.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CommitDetails {
@@ -18,15 +17,15 @@ pub struct CommitDetails {
     pub id: String,
     /// Author of the commit, such as `Ada Lovelace <ada@example.org>`.
     pub author: String,
-    /// Author date of the commit.
+    /// Git's author date: when the change was first made.
     pub authored_at: String,
     /// Name and e-mail address of the committer.
     pub committer: String,
-    /// Commit date.
+    /// Git's committer date, which a rebase or an amendment updates.
     pub committed_at: String,
     /// The message, cut after 1 MiB.
     pub message: String,
-    /// Ids of its parents.
+    /// Ids of the parent commits.
     pub parents: Vec<String>,
 }
 
@@ -56,12 +55,12 @@ pub struct CommitList {
     pub next_offset: Option<usize>,
     /// Whether the server lacks older commits, as in a shallow clone.
     pub cut_off: bool,
-    /// The relation to `base`, if that was given.
+    /// How the revision has diverged from `base`; only if that parameter was given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub divergence: Option<Divergence>,
 }
 
-/// The relation of a revision to a base.
+/// How far a revision and a base have diverged.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Divergence {
@@ -206,7 +205,7 @@ pub struct Hunk {
     pub old_start: u32,
     /// Number of lines in the base.
     pub old_lines: u32,
-    /// Number of the first line in the revision, like `oldStart`.
+    /// Number of the first line in the revision, from 1; 0 if the file is empty or missing there.
     pub new_start: u32,
     /// Number of lines in the revision.
     pub new_lines: u32,

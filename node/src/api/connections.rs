@@ -58,7 +58,7 @@ pub struct FilterChange {
 }
 
 impl FilterChange {
-    /// Applies these changes to a filter.
+    /// Returns `before` with these changes applied.
     pub fn of(&self, before: ConnectionFilter) -> ConnectionFilter {
         let change = self.clone();
         ConnectionFilter {
@@ -94,7 +94,7 @@ impl Permissions {
     }
 }
 
-/// Which repositories of a forge are added.
+/// Selects the repositories of a forge that are added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct ConnectionFilter {
@@ -125,15 +125,12 @@ pub struct ConnectionFilter {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Connection {
-    /// Id of the connection.
     pub id: String,
-    /// The forge, with the owner whose repositories are added.
+    /// URL of the forge, or of the organisation, group or user whose repositories are added.
     pub url: String,
     /// `github`, `gitlab`, `gitea`, `bitbucket` or `list`.
     pub kind: String,
-    /// Which repositories are added.
     pub filter: ConnectionFilter,
-    /// Source of permissions.
     pub permissions: Permissions,
     /// Whether this server has set up a webhook on the forge.
     pub has_webhook: bool,
@@ -153,15 +150,15 @@ pub struct Connection {
     /// may be private is hidden from everyone.
     #[serde(default)]
     pub untold: u64,
-    /// Whether private repositories are hidden from everyone, because their permissions are too
-    /// old.
+    /// Whether private repositories are hidden from everyone, because the forge has not confirmed their permissions
+    /// within `forges.permissions_seconds`.
     #[serde(default)]
     pub permissions_outdated: bool,
     /// The first repositories that cannot be added, or whose data from the forge is incomplete.
     /// Missing in lists.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<RepositoryError>,
-    /// Explains who finds the private repositories, if no source of permissions was chosen.
+    /// A warning about who can find the private repositories; only if no source of permissions was chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notice: Option<String>,
     /// When the forge's repositories were last listed in full; null before the first time.
@@ -172,9 +169,8 @@ pub struct Connection {
     pub last_error: Option<String>,
     /// Stable code of the last error.
     pub last_error_code: Option<String>,
-    /// When it was added.
     pub created_at: String,
-    /// Who added it.
+    /// The principal who added the connection.
     pub created_by: String,
     /// Settings for a webhook on the forge. Missing in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -184,7 +180,7 @@ pub struct Connection {
 /// An error about one of a forge's repositories.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RepositoryError {
-    /// Its name on the forge.
+    /// The repository's name on the forge.
     pub name: String,
     /// Why the repository cannot be added, or which of its data is missing.
     pub error: String,
@@ -193,7 +189,7 @@ pub struct RepositoryError {
 /// Settings for a webhook on the forge.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Webhook {
-    /// Path of this server to send messages to, as JSON.
+    /// The path on this server to which the forge should post its events, as JSON.
     pub path: String,
     /// Secret for signing the messages.
     #[serde(serialize_with = "exposed")]
@@ -238,9 +234,8 @@ impl Connection {
     }
 }
 
-/// Connections, by URL.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ConnectionList {
-    /// All connections of the caller's tenant.
+    /// All connections of the caller's tenant, ordered by URL.
     pub connections: Vec<Connection>,
 }

@@ -21,7 +21,8 @@ pub struct SecretSource {
     /// Name or ARN of a secret in AWS Secrets Manager.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub aws: Option<String>,
-    /// Field of the secret; Vault needs one, and AWS Secrets Manager if the secret is a JSON object.
+    /// The field to read from the stored secret. Required for Vault, and for AWS Secrets Manager if the secret is a
+    /// JSON object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
 }
@@ -33,7 +34,6 @@ pub(super) fn exposed<S: Serializer>(
     secret.as_ref().map(Secret::expose).serialize(serializer)
 }
 
-/// A credential to add.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CredentialRequest {
@@ -41,21 +41,22 @@ pub struct CredentialRequest {
     pub prefix: String,
     /// The secret, or its location in a secret store.
     pub secret: SecretSource,
-    /// How it is used: `password` (also for tokens), `ssh-key`, `github-app` or `oauth`. Default: `ssh-key` for a
-    /// private key, `github-app` with `appId`, `oauth` with `tokenUrl`, else `password`.
+    /// `password` (also for tokens), `ssh-key`, `github-app` or `oauth`. Default: `ssh-key` for a private key,
+    /// `github-app` with `appId`, `oauth` with `tokenUrl`, else `password`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
     /// User name; tokens often need none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
-    /// Keys of the host for `ssh-key`, as in `known_hosts`. Default: those that the server's user trusts.
+    /// The SSH host keys for `ssh-key`, in the format of `known_hosts`. Default: the keys that the server's system user
+    /// trusts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known_hosts: Option<String>,
     /// Id of the GitHub App.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app_id: Option<u64>,
-    /// URL of GitHub's API. Default: that of the prefix's host, such as `https://api.github.com`, `https://api.acme.ghe.com`
-    /// or `https://git.example.com/api/v3`.
+    /// URL of GitHub's API. Default: derived from the host in `prefix`, such as `https://api.github.com`,
+    /// `https://api.acme.ghe.com` or `https://git.example.com/api/v3`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api_url: Option<String>,
     /// URL where the OAuth refresh token is exchanged.
@@ -68,26 +69,26 @@ pub struct CredentialRequest {
     #[serde(default, serialize_with = "exposed", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub client_secret: Option<Secret>,
-    /// Whether it may be sent over `http://`.
+    /// Whether the secret may be sent unencrypted, over `http://`.
     #[serde(default)]
     pub allow_http: bool,
-    /// Days until it expires, if that is known.
+    /// Days until the secret expires, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, maximum = 36_500)]
     pub expires_in_days: Option<u32>,
 }
 
-/// A new secret for a credential, new keys of its host, or both.
+/// A new secret for a credential, new SSH host keys, or both.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RotateRequest {
-    /// The new secret.
+    /// If missing, the secret stays unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<SecretSource>,
-    /// New keys of the host for `ssh-key`, as in `known_hosts`.
+    /// New SSH host keys for `ssh-key`, in the format of `known_hosts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known_hosts: Option<String>,
-    /// Days until it expires, if that is known.
+    /// Days until the new secret expires, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, maximum = 36_500)]
     pub expires_in_days: Option<u32>,
@@ -97,7 +98,6 @@ pub struct RotateRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Credential {
-    /// Id of the credential.
     pub id: String,
     /// URL prefix of the remotes that use the credential.
     pub prefix: String,
@@ -105,17 +105,16 @@ pub struct Credential {
     pub kind: String,
     /// User name that is sent with the secret.
     pub user: Option<String>,
-    /// Location of the secret.
+    /// Where the secret is stored: on this server, in Vault or in AWS Secrets Manager.
     pub secret_in: String,
-    /// Whether it may be sent over `http://`.
+    /// Whether the secret may be sent unencrypted, over `http://`.
     pub allow_http: bool,
-    /// When it expires; null if that is not known.
+    /// When the secret expires; null if unknown.
     pub expires_at: Option<String>,
-    /// When it was added.
     pub created_at: String,
-    /// Who added it.
+    /// The principal who added the credential.
     pub created_by: String,
-    /// When its secret was last replaced.
+    /// When the secret was last replaced.
     pub changed_at: String,
 }
 
@@ -152,29 +151,26 @@ pub struct CredentialList {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CredentialChanged {
-    /// The credential after the change, without its secret.
     pub credential: Credential,
     /// Number of repositories that are fetched again after their remotes had refused access. Counts
     /// only those that the caller may find.
     pub retried: usize,
 }
 
-/// Parameters for testing a credential.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CredentialTestRequest {
-    /// URL of a repository within the credential's prefix. Default: one that was already added.
+    /// URL of a repository within the credential's prefix. Default: a repository within the prefix that was already
+    /// added.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
 }
 
-/// The outcome of a test.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CredentialTested {
-    /// URL of the tested repository.
     pub url: String,
-    /// Whether its remote gave access.
+    /// Whether the remote accepted the credential.
     pub accepted: bool,
     /// Why access was refused.
     pub error: Option<String>,

@@ -9,7 +9,6 @@ use utoipa::ToSchema;
 
 use super::{text_of, time_of};
 
-/// Summary of a commit.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Commit {
@@ -17,9 +16,9 @@ pub struct Commit {
     pub id: String,
     /// Author of the commit, such as `Ada Lovelace <ada@example.org>`.
     pub author: String,
-    /// Commit date.
+    /// Git's committer date, which a rebase or an amendment updates.
     pub committed_at: String,
-    /// The first line of its message.
+    /// The first line of the commit message.
     pub summary: String,
     /// The file in this commit; only in the history of a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -30,17 +29,17 @@ pub struct Commit {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FileInCommit {
-    /// Its path in this commit.
+    /// The file's path in this commit.
     pub path: String,
     /// The path's bytes in base64, if they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path_base64: Option<String>,
-    /// Its former path, if the commit renamed it.
+    /// The file's former path, if the commit renamed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renamed_from: Option<String>,
-    /// Whether the commit deleted it.
+    /// Whether the commit deleted the file.
     pub deleted: bool,
-    /// Whether it is a folder in this commit.
+    /// Whether the path is a folder in this commit.
     pub folder: bool,
 }
 
@@ -121,13 +120,13 @@ pub struct PreviousLine {
     pub line: u32,
 }
 
-/// The commits that the lines of a file are from.
+/// For each line of a file, the commit that last changed it.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FileBlame {
     /// The lines, from the first to the last.
     pub lines: Vec<BlamedLines>,
-    /// The commits, each once.
+    /// The commits that `lines` refers to, without duplicates.
     pub commits: Vec<Commit>,
 }
 

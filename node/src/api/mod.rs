@@ -32,7 +32,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Iso8601;
 use time::format_description::well_known::iso8601::{Config, EncodedConfig, TimePrecision};
 
-/// Converts bytes for JSON: returns a text, and the exact bytes in base64 if they are not UTF-8.
+/// Converts bytes for JSON: returns them as text and, if they are not UTF-8, also in base64.
 pub fn text_of(bytes: Vec<u8>) -> (String, Option<String>) {
     match String::from_utf8(bytes) {
         Ok(text) => (text, None),

@@ -80,15 +80,15 @@ pub struct Navigation {
     pub name: Option<String>,
     /// Whether an uploaded SCIP index knows the name.
     pub exact: bool,
-    /// Signature and documentation from that index, in Markdown.
+    /// Signature and documentation from the SCIP index, in Markdown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hover: Option<String>,
-    /// The places, ordered by `confidence`.
+    /// The occurrences, ordered by `confidence`.
     pub results: Vec<Place>,
     /// Whether nothing was left out, apart from later pages.
     pub complete: bool,
-    /// What was left out and why: the reasons of a search, `limitReached`, `requestFailed`,
-    /// `notPermitted` and `noScipIndex`.
+    /// What was left out and why. Besides the reasons of a search: `limitReached`, `requestFailed`, `notPermitted` and
+    /// `noScipIndex`.
     pub skipped: Vec<Skipped>,
     /// Cursor of the next page of references; null on the last one.
     pub next_cursor: Option<String>,
@@ -99,7 +99,6 @@ pub const DEFAULT_FILES: u32 = 100;
 pub const MAX_FILES: u32 = 1_000;
 
 impl Navigation {
-    /// Appends the next page.
     pub fn append(&mut self, next: Self) {
         self.results.extend(next.results);
         self.results.sort_by_key(|place| place.confidence);
@@ -157,7 +156,7 @@ pub struct Place {
     pub commit: String,
     /// Path from the repository's root.
     pub path: String,
-    /// Linguist's name of the language.
+    /// The language, as GitHub Linguist names it.
     pub language: Option<String>,
     /// 1-based line.
     pub line: u32,
@@ -165,7 +164,6 @@ pub struct Place {
     pub column: u32,
     /// Column after the name; equal to `column` if the place is a whole file, such as a module.
     pub end_column: u32,
-    /// How certain it is that this occurrence refers to the same symbol.
     pub confidence: Confidence,
     /// Whether the name is defined here.
     pub is_definition: bool,
@@ -177,10 +175,10 @@ pub struct Place {
     pub container: Option<String>,
     /// Text of the line. A long line is truncated around the name, with `…` at the cuts.
     pub text: String,
-    /// The lines above, with `context`.
+    /// Context lines above the occurrence, if `context` was given.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub before: Vec<String>,
-    /// The lines below, with `context`.
+    /// Context lines below the occurrence, if `context` was given.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
 }
@@ -195,21 +193,19 @@ impl Place {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ScipUpload {
-    /// Id of the upload.
     pub id: String,
     /// The commit that the indexer has read.
     pub commit: String,
     /// The folder in which the indexer ran; empty for the repository's root.
     pub root: String,
-    /// Name of the indexer.
+    /// The program that wrote the index.
     pub indexer: String,
-    /// Number of files.
+    /// Number of files that the stored index covers.
     pub files: u64,
     /// Total size of the indexed files, in bytes.
     pub text_bytes: u64,
-    /// Size in the database.
+    /// Size of the index in the database, in bytes.
     pub stored_bytes: u64,
-    /// When it was uploaded.
     pub created_at: String,
 }
 
@@ -221,11 +217,9 @@ impl From<Upload> for ScipUpload {
     }
 }
 
-/// The outcome of an upload.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ScipUploaded {
-    /// The stored index.
     pub upload: ScipUpload,
     /// Number of files that were skipped: they are missing from the commit, differ from it, or are too large.
     pub skipped_files: u64,
@@ -233,7 +227,6 @@ pub struct ScipUploaded {
     pub skipped_paths: Vec<String>,
 }
 
-/// The SCIP indexes of a repository.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ScipUploads {
     /// The uploads, newest first.

@@ -12,7 +12,7 @@ pub const PROBLEM_TYPE: &str = "application/problem+json";
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProblemBody {
-    /// `urn:aeterna:problem:` and the code.
+    /// `urn:aeterna:problem:` followed by `code`.
     #[serde(rename = "type")]
     pub kind: String,
     /// Reason phrase of the HTTP status.
@@ -35,7 +35,7 @@ pub struct ProblemBody {
     /// Name of the invalid parameter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parameter: Option<String>,
-    /// What a search with `requireComplete` would have left out.
+    /// For a search with `requireComplete`: the parts of the index that could not be searched.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<Skipped>,
     /// The best files for a question that is not a valid exact query.

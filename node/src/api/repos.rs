@@ -9,7 +9,6 @@ use utoipa::ToSchema;
 
 use super::{bytes_of, encode_cursor, text_of, time_of};
 
-/// A repository to index.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct AddRequest {
@@ -40,7 +39,7 @@ pub struct ChangeRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Repository {
-    /// Id of the repository, which never changes.
+    /// Stays the same when the repository is renamed.
     pub id: String,
     /// `owner/name`.
     pub name: String,
@@ -62,7 +61,7 @@ pub struct Repository {
     pub symbols: String,
     /// Whether the data for `author:` and `updated:` is complete: `pending` or `ready`.
     pub last_changes: String,
-    /// The shard that it belongs to.
+    /// Number of the shard that holds the repository.
     pub shard: u32,
     /// The parts of a repository that is too large for one shard.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -77,34 +76,32 @@ pub struct Repository {
     pub next_attempt_at: Option<String>,
     /// Number of repositories ahead of this one in the queue.
     pub queue_position: Option<u32>,
-    /// SPDX identifier of its licence, where one was detected.
+    /// SPDX identifier of the licence, if one was detected.
     pub license: Option<String>,
-    /// Topics from its forge, in lower case.
+    /// Topics from the forge, in lower case.
     #[serde(default)]
     pub topics: Vec<String>,
-    /// Its description on its forge.
+    /// The description from the forge.
     #[serde(default)]
     pub description: Option<String>,
-    /// Whether it is a fork.
     pub fork: bool,
-    /// Whether its owner archived it.
+    /// Whether the repository is marked as archived on its forge. Unrelated to `archive`.
     pub archived: bool,
-    /// Whether anyone may read it.
+    /// Whether the repository is public on its forge.
     pub public: bool,
-    /// When it was added.
     pub created_at: String,
-    /// When it was last changed.
+    /// When this record was last changed; not the time of the last commit.
     pub updated_at: String,
-    /// When its last sync was indexed.
+    /// When the last sync finished indexing; null before the first.
     pub indexed_at: Option<String>,
-    /// Bytes of its mirror on disk.
+    /// Size of the git mirror on disk, in bytes.
     pub size_bytes: u64,
-    /// Documents of all its indexed revisions.
+    /// Number of documents in all indexed revisions.
     pub document_count: u64,
-    /// Its git bundle in cold storage, while it is archived.
+    /// The git bundle in cold storage; only while the repository is archived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<Archive>,
-    /// Whether it is exempt from being archived when unused.
+    /// Whether the repository is exempt from automatic archiving when unused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub pinned: bool,
 }
@@ -113,11 +110,10 @@ pub struct Repository {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Archive {
-    /// Key of its git bundle; null if it has no commits.
+    /// Object key of the git bundle; null if the repository has no commits.
     pub key: Option<String>,
-    /// Bytes of the bundle.
+    /// Size of the bundle, in bytes.
     pub size_bytes: u64,
-    /// When it was archived.
     pub archived_at: String,
 }
 
@@ -141,19 +137,16 @@ impl Repository {
 /// A part of a repository, in a shard of its own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Part {
-    /// Number of the shard that holds this part.
     pub shard: u32,
     /// State of the part, with the same values as `state` of a repository.
     pub state: String,
 }
 
-/// Progress of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Progress {
-    /// The current phase.
     pub phase: Phase,
-    /// Units done: objects, revisions or contents.
+    /// Units of work done; objects, revisions or file contents, depending on the phase.
     pub done: u64,
     /// Total number of units, if known.
     pub total: Option<u64>,
@@ -163,7 +156,6 @@ pub struct Progress {
     pub percent: Option<f32>,
 }
 
-/// A phase of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
@@ -180,9 +172,9 @@ pub enum Phase {
 /// An indexed branch or tag.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Revision {
-    /// Name as in `rev:`.
+    /// The name to use with `rev:` in a query.
     pub name: String,
-    /// Commit that the index holds.
+    /// Id of the indexed commit.
     pub commit: String,
 }
 
@@ -190,7 +182,6 @@ pub struct Revision {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RepositoryList {
-    /// The repositories on this page.
     pub repositories: Vec<Repository>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,
@@ -203,14 +194,12 @@ pub struct EventList {
     pub events: Vec<Event>,
 }
 
-/// Something that happened to a repository.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Event {
-    /// Time of the event.
     pub at: String,
-    /// Kind of the event, for programs.
+    /// Machine-readable kind of the event.
     pub kind: String,
-    /// Description of the event, for people.
+    /// Human-readable description.
     pub message: String,
 }
 
@@ -221,18 +210,13 @@ pub struct TransitionList {
     pub transitions: Vec<Transition>,
 }
 
-/// A change of a repository's state.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Transition {
-    /// Time of the change.
     pub at: String,
-    /// The state before.
     pub from: String,
-    /// The state after.
     pub to: String,
     /// The principal who caused the change; null for the server itself.
     pub principal: Option<String>,
-    /// Reason for the change.
     pub reason: String,
 }
 
@@ -283,7 +267,7 @@ impl NotIndexedList {
         Self { files: changes.into_iter().map(file).collect(), next_cursor }
     }
 
-    /// Merges several lists into one page.
+    /// Merges the pages of a repository's parts into one page, ordered by path.
     pub fn united(mut self, others: Vec<Self>, limit: usize) -> Self {
         let mut more = self.next_cursor.is_some();
         for other in others {
@@ -314,11 +298,11 @@ pub struct NotIndexedFile {
     /// The path's bytes in base64, if they are not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path_base64: Option<String>,
-    /// Reason code, for programs.
+    /// Machine-readable reason.
     pub reason: String,
-    /// Explanation, for people.
+    /// Human-readable reason.
     pub message: String,
-    /// Revisions that hold it; with `history=true`, the commit that changed it.
+    /// The revisions that contain the file; with `history=true`, the commit that changed the file.
     pub revisions: Vec<String>,
 }
 
@@ -333,13 +317,13 @@ pub struct File {
     pub path_base64: Option<String>,
     /// Revision that was read.
     pub revision: String,
-    /// Commit of that revision.
+    /// Id of the commit that `revision` points to.
     pub commit: String,
     /// Git object id.
     pub object: String,
     /// `file`, `executable` or `symlink` (the content is the link's target).
     pub kind: String,
-    /// Bytes of the content.
+    /// Size of the file, in bytes.
     pub size_bytes: u64,
     /// The content; undecodable bytes are replaced by U+FFFD.
     pub content: String,
@@ -354,15 +338,14 @@ pub struct File {
 /// The listing of a folder at a revision.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Tree {
-    /// Its entries, folders first, then by name.
+    /// Folders first, then by name.
     pub entries: Vec<TreeEntry>,
 }
 
-/// An entry of a folder.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TreeEntry {
-    /// Name in its folder.
+    /// The last component of `path`.
     pub name: String,
     /// Path from the repository's root.
     pub path: String,

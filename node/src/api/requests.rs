@@ -7,7 +7,6 @@ use utoipa::ToSchema;
 use super::repos::Repository;
 use super::time_of;
 
-/// A repository to request.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CreateRequest {
@@ -23,11 +22,10 @@ pub struct CreateRequest {
     pub reason: String,
 }
 
-/// A decision on a request.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct DecisionRequest {
-    /// Reason for the decision.
+    /// The reason for approving, rejecting or cancelling the request.
     #[serde(default)]
     pub comment: String,
 }
@@ -36,11 +34,10 @@ pub struct DecisionRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RepositoryRequest {
-    /// Id of the request.
     pub id: String,
     /// Where the repository is fetched from, never with a password.
     pub url: String,
-    /// `owner/name`; null: taken from the URL.
+    /// `owner/name`; null if the name is derived from the URL.
     pub name: Option<String>,
     /// Globs of the branches and tags to index; empty means the default branch.
     pub branches: Vec<String>,
@@ -48,15 +45,14 @@ pub struct RepositoryRequest {
     pub reason: String,
     /// `pending`, `approved`, `rejected` or `cancelled`.
     pub state: String,
-    /// When it was made.
     pub requested_at: String,
-    /// Who made it.
+    /// The principal who made the request.
     pub requested_by: String,
-    /// When it was decided on.
+    /// Null while the request is pending.
     pub decided_at: Option<String>,
-    /// Who decided.
+    /// The principal who decided on the request; null while it is pending.
     pub decided_by: Option<String>,
-    /// Reason for the decision.
+    /// The reason that was given for the decision.
     pub comment: Option<String>,
     /// Whether the repository has been added; this happens after the approval.
     pub added: bool,
@@ -92,7 +88,6 @@ impl From<catalog::RepositoryRequest> for RepositoryRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RequestList {
-    /// The requests on this page.
     pub requests: Vec<RepositoryRequest>,
     /// Cursor of the next page; null on the last one.
     pub next_cursor: Option<String>,

@@ -17,7 +17,7 @@ use super::changes::{Change, MatchedHunk};
 use super::search::{ForgePage, SearchResult};
 use super::{json, time_of};
 
-/// Approximate sizes of a result without chunks, a chunk without content, and a range.
+/// Estimated JSON sizes, for reserving memory: a result without chunks, a chunk without content, and a range.
 const RESULT_BYTES: usize = 512;
 const CHUNK_BYTES: usize = 128;
 const RANGE_BYTES: usize = 112;
@@ -98,7 +98,7 @@ fn write_place(found: &Match, into: &mut Vec<u8>) {
     }
 }
 
-/// Documents that exist only on a forge have no commit or branch, and a synthetic path.
+/// Writes the location of an issue, wiki page or account: no commit, no branches, and a synthetic path.
 fn write_place_of_ticket(ticket: &Ticket, into: &mut Vec<u8>) {
     let name = match ticket.number {
         Some(number) => number.to_string(),
@@ -131,7 +131,7 @@ impl From<Ticket> for ForgePage {
     }
 }
 
-/// Merges the results that several nodes found in their parts of one repository.
+/// Merges the JSON results for the parts of one repository into one result, and sums their match counts.
 pub fn unite_results(results: &mut Vec<Vec<u8>>) {
     if results.len() < 2 {
         return;
@@ -143,7 +143,8 @@ pub fn unite_results(results: &mut Vec<Vec<u8>>) {
             let united = SearchResult { match_count, ..parsed.swap_remove(0) };
             results[0] = json(&united);
         }
-        // The result is from a node of another version, so its count covers only one part.
+        // A node of another release wrote JSON that cannot be parsed. The first result is kept, with the count of its
+        // part only.
         Err(error) => tracing::warn!(%error, "cannot combine the states of a repository's parts"),
     }
     results.truncate(1);
@@ -199,7 +200,7 @@ fn number(into: &mut Vec<u8>, name: &[u8], value: u64) {
     into.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
 }
 
-/// Writes bytes as a text, and also in base64 if they are not UTF-8.
+/// Writes bytes as the string field `name`, and also in base64 as the field `exact` if they are not UTF-8.
 fn text(into: &mut Vec<u8>, name: &str, exact: &str, bytes: &[u8]) {
     match std::str::from_utf8(bytes) {
         Ok(text) => field(into, name, text),

@@ -36,7 +36,7 @@ pub struct SetDefinition {
 pub struct SavedSummary {
     pub name: String,
     pub owner: String,
-    /// The shortest name that the caller can use: `name`, or else `@owner/name`.
+    /// How the caller can refer to the item: `name` if that is enough, else `@owner/name`.
     pub reference: String,
     pub description: String,
     /// Present only for the item's owner, and for others who may change the item.
@@ -104,7 +104,6 @@ pub struct DefaultSet {
     pub name: String,
 }
 
-/// A query with a name.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SavedSearch {

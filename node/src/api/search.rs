@@ -30,10 +30,10 @@ pub struct SearchParameters {
     /// Count the matching documents by language, repository, author and month of the last change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub facets: Option<bool>,
-    /// Explain how the answer was found.
+    /// Add the query plan and execution statistics to the answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explain: Option<bool>,
-    /// Answer 503 rather than leave out anything that may match.
+    /// Fail with status 503 instead of returning an incomplete answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub require_complete: Option<bool>,
     /// Whether to return content; default true. If false, results have only counts and paths.
@@ -46,7 +46,6 @@ pub struct SearchParameters {
     pub mode: Option<SearchMode>,
 }
 
-/// The answer of a search.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SearchAnswer {
@@ -56,7 +55,6 @@ pub struct SearchAnswer {
     /// They are not matches, and not among `results`. Missing if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub related: Vec<SearchResult>,
-    /// Result counts and duration.
     pub stats: Stats,
     /// Whether everything that may match was searched or is on a later page. A repository that was
     /// never indexed counts as left out; one whose last sync failed is searched in its last indexed
@@ -83,17 +81,14 @@ pub struct SearchAnswer {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Corrected {
-    /// The corrected query.
     pub query: String,
-    /// Its first results, best first.
+    /// The first results of the corrected query, best first.
     pub results: Vec<SearchResult>,
-    /// Result counts and duration.
     pub stats: Stats,
     /// Cursor of the next page of `query`; null on the last one.
     pub next_cursor: Option<String>,
 }
 
-/// The type of a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ResultType {
@@ -105,13 +100,11 @@ pub enum ResultType {
     Symbol,
     /// A repository, for `type:repo` and `select:repo`.
     Repository,
-    /// An issue.
     Issue,
-    /// A pull request.
     Pr,
     /// A page of a wiki.
     Wiki,
-    /// Someone with an account on a forge.
+    /// A person's account on a forge.
     User,
     /// An organisation or a group.
     Org,
@@ -125,10 +118,10 @@ pub enum ResultType {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ForgePage {
-    /// Its number in the repository, for `issue` and `pr`.
+    /// Number of the issue or pull request in its repository.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub number: Option<u64>,
-    /// Its title; for `user` and `org`, the name.
+    /// The title; for `user` and `org`, the display name.
     pub title: String,
     /// `open`, `draft`, `closed` or `merged`, for `issue` and `pr`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -136,14 +129,12 @@ pub struct ForgePage {
     /// Login name of the author, empty for a deleted user; for `wiki`, the name of the last editor;
     /// for `user` and `org`, the login name itself.
     pub author: String,
-    /// Names of its labels.
     pub labels: Vec<String>,
-    /// Name of its milestone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub milestone: Option<String>,
-    /// Its page on the forge.
+    /// URL of the page on the forge.
     pub url: String,
-    /// When it was made, for `issue` and `pr`.
+    /// Only for `issue` and `pr`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created_at: Option<String>,
     /// Time of the last change or comment; empty for `user` and `org`.
@@ -154,12 +145,10 @@ pub struct ForgePage {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SearchResult {
-    /// Type of the result.
     #[serde(rename = "type")]
     pub kind: ResultType,
     /// Name of the repository, `owner/name`.
     pub repository: String,
-    /// Id of the repository.
     pub repository_id: String,
     /// Commit of the first of `branches`; for `diff` and `commit`, the commit that was found.
     pub commit: String,
@@ -176,7 +165,7 @@ pub struct SearchResult {
     /// Git object id of the content.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object: Option<String>,
-    /// Linguist's name of the language.
+    /// The language, as GitHub Linguist names it.
     pub language: Option<String>,
     /// When the revision was indexed.
     pub indexed_at: String,
@@ -185,12 +174,12 @@ pub struct SearchResult {
     /// Whether the content has further matches that `chunks` omit.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ranges_cut: bool,
-    /// Matches in the whole content, returned or not; for `path`, those in the path.
+    /// Number of matches in the whole content, including those that `chunks` omits; for `path`, matches in the path.
     pub match_count: u64,
     /// The definition, for `symbol`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub symbol: Option<Symbol>,
-    /// Its page on the forge, for `issue`, `pr` and `wiki`.
+    /// Metadata from the forge, for `issue`, `pr` and `wiki`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub page: Option<ForgePage>,
     /// Author, time and subject of the commit, for `diff` and `commit`.
@@ -199,7 +188,7 @@ pub struct SearchResult {
     /// The hunks with matches, for `diff`, which has no `chunks`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hunks: Vec<MatchedHunk>,
-    /// Its description on its forge, for `repository`.
+    /// The description from the forge, for `repository`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     /// The score that orders results, highest first.
@@ -240,28 +229,23 @@ pub struct Position {
     pub column: u32,
 }
 
-/// A match, from `start` to before `end`.
+/// A match: `start` is inclusive, `end` exclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Range {
-    /// First byte.
     pub start: Position,
-    /// Byte after the last one.
     pub end: Position,
 }
 
-/// Bytes of a text, from `start` to before `end`, 0-based.
+/// A range of 0-based byte offsets: `start` is inclusive, `end` exclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Span {
-    /// First byte.
     pub start: u64,
-    /// Byte after the last one.
     pub end: u64,
 }
 
-/// A definition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Symbol {
-    /// Name as written.
+    /// The name as it is spelled in the source.
     pub name: String,
     /// Kind of the definition, such as `function`.
     pub kind: String,
@@ -272,7 +256,6 @@ pub struct Symbol {
     pub range: Range,
 }
 
-/// The result counts and the duration of a search.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Stats {
@@ -284,30 +267,26 @@ pub struct Stats {
     pub document_count: Count,
     /// Milliseconds that the search took.
     pub duration_ms: f64,
-    /// Shards that were asked.
+    /// How many shards were queried, and how many answered.
     pub shards: Shards,
 }
 
 /// A count that is exact or a lower bound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Count {
-    /// The count, or its lower bound.
     pub value: u64,
-    /// Whether the count is exact (`eq`) or a lower bound (`gte`).
     pub relation: Relation,
 }
 
-/// Whether a count is exact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Relation {
-    /// Exact.
+    /// The count is exact.
     Eq,
-    /// At least.
+    /// The count is a lower bound.
     Gte,
 }
 
-/// Shards of a search.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Shards {
     /// Number of shards that may hold repositories of the caller.
@@ -348,9 +327,7 @@ pub struct Alert {
 /// Documents by attribute, most frequent first; at most 1,000 values of each.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Facets {
-    /// By language.
     pub language: Vec<FacetValue>,
-    /// By repository.
     pub repository: Vec<FacetValue>,
     /// By the author of the last change, `Name <address>`, if it is known.
     pub author: Vec<FacetValue>,
@@ -379,11 +356,11 @@ pub struct FacetValue {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Explain {
-    /// The simplified query.
+    /// The query's syntax tree after simplification.
     pub tree: String,
     /// The trigram expression of each pattern.
     pub plan: String,
-    /// Segments read.
+    /// Number of index segments that were read.
     pub segments: u64,
     /// Number of documents that passed the filters and trigrams.
     pub candidates: u64,
@@ -393,17 +370,15 @@ pub struct Explain {
     pub bytes_read: u64,
     /// Bytes of trigram lists read.
     pub posting_bytes: u64,
-    /// Time of each step.
+    /// Duration of each step of the search.
     pub steps: Vec<Step>,
 }
 
-/// Time of one step.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Step {
-    /// Name of the step.
     pub step: String,
-    /// Duration of the step, in milliseconds.
+    /// In milliseconds.
     pub duration_ms: f64,
 }
 

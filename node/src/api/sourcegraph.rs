@@ -16,7 +16,6 @@ use super::search::{Chunk, Position, Range, ResultType, SearchResult, Span, Symb
 pub enum Found {
     /// A file with matches in its content.
     Content {
-        /// The file's repository, path and commit.
         #[serde(flatten)]
         file: FoundFile,
         /// Lines with matches, if `cm` requests chunks.
@@ -28,27 +27,21 @@ pub enum Found {
     },
     /// A file whose path matches.
     Path {
-        /// The file's repository, path and commit.
         #[serde(flatten)]
         file: FoundFile,
     },
     /// A file with definitions that match.
     Symbol {
-        /// The file's repository, path and commit.
         #[serde(flatten)]
         file: FoundFile,
-        /// The matching definitions.
         symbols: Vec<FoundSymbol>,
     },
     /// A commit, for `type:diff` and `type:commit`.
     Commit {
-        /// The commit and its matches.
         #[serde(flatten)]
         commit: FoundCommit,
     },
-    /// A repository.
     Repo {
-        /// Name of the repository.
         repository: String,
     },
 }
@@ -90,14 +83,12 @@ pub struct FoundLine {
     pub offset_and_lengths: Vec<[u32; 2]>,
 }
 
-/// The start and end of a match.
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
 pub struct FoundRange {
     start: Location,
     end: Location,
 }
 
-/// A position in a file.
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
 pub struct Location {
     /// 0-based byte offset in the file.
@@ -106,17 +97,15 @@ pub struct Location {
     column: u32,
 }
 
-/// A definition.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FoundSymbol {
-    /// Its page, relative to the server's URL.
+    /// URL of the definition's page, relative to the server's URL.
     url: String,
     name: String,
     container_name: String,
     /// Kind of the definition, such as `FUNCTION`.
     kind: String,
-    /// Line of the definition.
     line: u32,
 }
 
@@ -293,20 +282,18 @@ pub struct Progress {
     pub repositories_count: u64,
     /// Matches found.
     pub match_count: u64,
-    /// Milliseconds since the beginning.
+    /// Milliseconds since the search started.
     pub duration_ms: u64,
-    /// What was left out.
+    /// The parts of the index that were not searched.
     pub skipped: Vec<LeftOut>,
 }
 
-/// Why something was left out.
+/// A reason why the results are incomplete.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct LeftOut {
     /// Stable code, for programs.
     pub reason: String,
-    /// Short summary.
     pub title: String,
-    /// Full explanation.
     pub message: String,
     /// `info` or `warn`.
     pub severity: &'static str,
@@ -316,9 +303,7 @@ pub struct LeftOut {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Alert {
-    /// Short summary.
     pub title: String,
-    /// Full explanation.
     pub description: String,
     /// Always empty, as this server's rewrites are in another query language.
     #[schema(value_type = Vec<String>)]

@@ -16,30 +16,27 @@ pub struct Usage {
     pub repositories: Vec<RepositoryUsage>,
 }
 
-/// Usage on one day.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DayUsage {
     /// The day in UTC, such as `2026-12-21`.
     pub day: String,
     /// Number of searches. For a single repository, only searches with a result in it count.
     pub searches: u64,
-    /// Files that were read.
+    /// Number of file reads.
     pub reads: u64,
 }
 
-/// Usage of one repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RepositoryUsage {
-    /// Id of the repository.
     pub id: String,
-    /// Its name; null once it was removed.
+    /// Null if the repository has been removed.
     pub name: Option<String>,
-    /// Searches that found something in it.
+    /// Number of searches with a result in this repository.
     pub searches: u64,
-    /// Files that were read.
+    /// Number of file reads.
     pub reads: u64,
-    /// The last day on which it was used.
+    /// The last day on which the repository was searched or read, in UTC.
     pub last_used: String,
 }
 

@@ -31,7 +31,6 @@ use super::search::{Alert, Chunk, Position, Range, SearchResult, Skipped, Span, 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektReply {
-    /// Matching files and statistics.
     pub result: ZoektResult,
 }
 
@@ -39,7 +38,6 @@ pub struct ZoektReply {
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektError {
-    /// Description of the error.
     pub error: String,
 }
 
@@ -61,7 +59,7 @@ pub struct ZoektResult {
     /// 0, the counts are lower bounds.
     files_skipped: u64,
     shards_scanned: u64,
-    /// Parts of the index that were not searched to their end for lack of time.
+    /// Number of parts of the index whose search timed out.
     shards_skipped: u64,
     shards_skipped_filter: u64,
     match_count: u64,
@@ -121,10 +119,10 @@ pub struct ZoektLine {
     line_start: u64,
     line_end: u64,
     line_number: u64,
-    /// The requested lines of context before it.
+    /// Context lines above the matching line.
     #[schema(value_type = String)]
     before: Base64,
-    /// The requested lines of context after it.
+    /// Context lines below the matching line.
     #[schema(value_type = String)]
     after: Base64,
     file_name: bool,
@@ -143,7 +141,6 @@ pub struct ZoektFragment {
     symbol_info: Option<ZoektSymbol>,
 }
 
-/// A definition.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektSymbol {
@@ -168,7 +165,6 @@ pub struct ZoektChunk {
     best_line_match: u64,
 }
 
-/// The start and end of a match.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektRange {
@@ -176,7 +172,6 @@ pub struct ZoektRange {
     end: ZoektLocation,
 }
 
-/// A position in a file.
 #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektLocation {
@@ -196,7 +191,7 @@ impl Serialize for Base64 {
 }
 
 impl ZoektReply {
-    /// Builds a reply with the latest files of `returned`.
+    /// Builds a reply. `files` is the batch that `returned` has converted last.
     pub fn new(
         response: engine::SearchResponse,
         files: Vec<ZoektFile>,
@@ -502,7 +497,7 @@ mod tests {
             .map(|line| (text(&line.line), line.line_number, line.line_fragments[0].match_length))
             .collect();
         assert_eq!(found, [("ab\n", 1, 2), ("c\n", 3, 1)]);
-        // An empty match, on the last line without an end.
+        // An empty match on a last line that has no line feed.
         let empty = [(position(3, 2, 1), position(3, 2, 1))];
         let found = lines(&chunk_of("ab\nc", position(0, 1, 1), &empty), 0);
         assert_eq!((found.len(), found[0].line_number, text(&found[0].line)), (1, 2, "c"));

@@ -37,7 +37,7 @@ const PREFIX: &str = "code-search";
 const PREFIXED_COMMANDS: [&str; 8] =
     ["search", "repo", "request", "cluster", "shard", "node", "storage", "usage"];
 
-/// The parser is not derived, because both forms of a command become the same [`Command`].
+/// Implements the clap traits by hand, so that a command parses to the same [`Command`] with and without [`PREFIX`].
 #[derive(Debug)]
 pub struct Cli {
     pub command: Command,

@@ -46,7 +46,7 @@ fn format_time(at: SystemTime) -> String {
 
 /// Returns whether all backups are recent, and also the last restore drill, if any.
 fn are_recent(LastBackups { backups, drill }: &LastBackups, now: SystemTime) -> bool {
-    // A time in the future counts as recent, because clocks differ.
+    // A time in the future counts as recent, to allow for clock skew.
     let is_recent = |at: SystemTime, old| now.duration_since(at).unwrap_or_default() < old;
     backups.iter().all(|one| one.at.is_some_and(|at| is_recent(at, MAX_BACKUP_AGE)))
         && drill.is_none_or(|at| is_recent(at, MAX_DRILL_AGE))

@@ -80,12 +80,12 @@ impl Client {
             .timeout(ANSWER_TIMEOUT)
             .redirect(reqwest::redirect::Policy::none());
         if loopback {
-            // A proxy cannot reach this machine's loopback address.
+            // A proxy on another host could not reach this machine's loopback address.
             builder = builder.no_proxy();
         }
         let broken = |detail| ClientError::Broken { server: server.to_owned(), detail };
         let builder = if loopback && base.scheme() == "http" {
-            // Reading the trusted certificates would take longer than most commands.
+            // Plain HTTP needs no certificates, and loading them would take longer than most commands.
             builder.tls_certs_only([])
         } else {
             // reqwest's own TLS configuration fails on a machine without trusted certificates, also for `http://`.

@@ -95,7 +95,7 @@ fn fetch_names(path: &[&str], query: &[(&str, &str)], list: &str) -> Vec<String>
     runtime.shutdown_background();
     let answer = answer.ok().flatten().unwrap_or_default();
     let entries = answer[list].as_array().into_iter().flatten();
-    // A shared item may need its owner in front of its name.
+    // Sets and saved searches have a `reference`, which includes the owner where that is needed.
     entries
         .filter_map(|entry| entry["reference"].as_str().or(entry["name"].as_str()))
         .map(str::to_owned)

@@ -95,7 +95,7 @@ fn request(args: &AddForgeArgs) -> Result<ConnectRequest, CommandError> {
     Ok(ConnectRequest { url, kind: args.kind.clone(), filter, permissions, show_private })
 }
 
-/// Waits until the forge has been queried again, and its repositories are added.
+/// Waits until the server has listed the forge's repositories again and has added them.
 async fn wait_until_listed(
     client: &Client,
     before: Connection,
@@ -177,7 +177,6 @@ fn print_connections(connections: &[Connection]) -> io::Result<()> {
     print_headed_table(["URL", "KIND", "REPOSITORIES", "STATE"], rows.collect())
 }
 
-/// Formats a connection, one field per line.
 fn details(connection: &Connection) -> String {
     let filter = serde_json::to_string(&connection.filter).unwrap_or_default();
     let facts = [

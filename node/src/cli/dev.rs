@@ -145,8 +145,8 @@ impl Process {
         let name = format!("node-{number}");
         let data = folder.join(&name);
         fs::create_dir_all(&data).map_err(|error| in_folder(&data, &error))?;
-        // The server file of the last run has outdated addresses. A file of another program is kept, and the node
-        // refuses to start.
+        // Delete the server file of the last run, whose addresses are outdated. A file of another program is kept, and
+        // the node then refuses to start.
         let facts = data.join(SERVER_FILE);
         if !is_other_server_file(&data) && facts.exists() {
             fs::remove_file(&facts).map_err(|error| in_folder(&data, &error))?;
@@ -157,7 +157,7 @@ impl Process {
         for (key, value) in settings {
             command.arg("--set").arg(format!("{key}={value}"));
         }
-        // Ctrl-C in the terminal is for this process, which then stops the nodes in order.
+        // A process group of its own keeps Ctrl-C from reaching the node; this process stops the nodes in order.
         let child = command
             .process_group(0)
             .stdin(Stdio::piped())

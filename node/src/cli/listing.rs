@@ -82,7 +82,7 @@ impl Listing {
         related.iter().try_for_each(|result| self.add(result))
     }
 
-    /// Ends the output without notes.
+    /// Ends the output without reporting omitted results.
     pub fn finish(self) -> Result<(), CommandError> {
         self.printer.finish()?;
         Ok(())
@@ -94,7 +94,7 @@ impl Listing {
             check_file(result)?;
             self.repositories.insert(result.repository.clone());
         }
-        // A page is counted in files, each of which may have several definitions.
+        // With `-l` and `--count` the limit counts files, so further definitions in a listed file do not exceed it.
         self.is_full |= self.limit == Some(self.shown) && !self.printer.has(result);
         if self.is_full {
             return Ok(());
@@ -134,7 +134,7 @@ fn lines(args: &SearchArgs, form: Form) -> Lines {
     }
 }
 
-/// Refuses results that an editor cannot open.
+/// Rejects results that are not files, which `--vimgrep` cannot print.
 fn check_file(result: &SearchResult) -> Result<(), CommandError> {
     match result.kind {
         ResultType::Content | ResultType::Path | ResultType::Symbol => Ok(()),

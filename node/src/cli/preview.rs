@@ -3,7 +3,7 @@
 use super::terminal::{aligned, printable};
 use crate::api::access::PolicyPreview;
 
-/// Tables of the permissions and of the decisions that would change, or a sentence for each.
+/// Formats the changed permissions and the changed decisions as two tables. An empty table is replaced by a sentence.
 pub fn preview_text(preview: &PolicyPreview) -> String {
     let PolicyPreview { permissions, decisions, compared, skipped } = preview;
     let shown = |text: &str| printable(text.as_bytes());

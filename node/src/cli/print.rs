@@ -35,9 +35,9 @@ pub enum Form {
 /// Options that select and format the lines of a file.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Lines {
-    /// Number of lines to print above and below a match; the answer may contain more.
+    /// Number of context lines to print above and below a match; the server may have sent more.
     pub around: Option<(usize, usize)>,
-    /// Changed lines above and below a match in a diff, unless `around` is set.
+    /// Number of changed lines to print around a match in a diff, unless `around` is set.
     pub context: usize,
     /// Maximum number of matching lines per file.
     pub most: Option<u64>,
@@ -49,7 +49,7 @@ pub struct Lines {
     pub null: bool,
 }
 
-/// Number of matching lines that are printed of a shortened file.
+/// Number of matching lines to print from a shortened file.
 const SHORT: u64 = 20;
 
 /// Maximum number of remembered paths. Each takes 8 bytes, or 16 while the table grows.
@@ -66,9 +66,9 @@ pub struct Printer<W> {
     printed: bool,
     /// Hashes of the paths printed so far in `Form::Paths`, so that a file with several results is printed once.
     paths: HashSet<u64>,
-    /// A file whose matches are being counted.
+    /// In `Form::Counts`: the current file and its matches so far.
     counted: Option<(Vec<u8>, u64)>,
-    /// The commit of the last heading.
+    /// The commit in the last heading that was printed, so that its heading is not repeated.
     commit: String,
 }
 
@@ -120,7 +120,7 @@ impl<W: Write> Printer<W> {
                 }
             }
             Form::Counts => match &mut self.counted {
-                // Definitions of a file follow each other.
+                // The definitions in one file arrive as consecutive results.
                 Some((known, count)) if *known == title => {
                     *count += result.match_count;
                     return Ok(false);

@@ -53,8 +53,8 @@ pub fn separate(arguments: Vec<OsString>) -> Result<Vec<OsString>, clap::Error> 
     Ok(flags)
 }
 
-/// Converts a word after `--`. A leading dash is text, unless the word is a qualifier or a whole
-/// query.
+/// Converts a word that follows `--`. A leading dash is searched for literally, unless the word is a qualifier or a
+/// whole query.
 fn as_text(word: OsString) -> OsString {
     let is_text = |text: &str| {
         let rest = text.strip_prefix('-').unwrap_or_default();
@@ -93,7 +93,7 @@ fn kind(text: &str, after_word: bool, search: &mut Command) -> Result<Kind, clap
     if !rest.chars().all(|c| c.is_alphanumeric() || matches!(c, '-' | '_')) {
         return Ok(Kind::Word);
     }
-    // `-type` and `-exact` exclude these words, although flags have the same names.
+    // `-type` and `-exact` mean "exclude this word", although `--type` and `--exact` are flags.
     let is_ambiguous = |flag: &Arg| {
         flag.get_long() == Some(rest)
             && !is_of_ripgrep(flag)

@@ -412,7 +412,6 @@ fn table(repositories: &[Repository]) -> io::Result<()> {
     print_table(["NAME", "STATE", "FILES", "INDEXED", "URL"], rows)
 }
 
-/// Formats a repository, one field per line.
 fn details(repository: &Repository) -> String {
     let Ok(Value::Object(facts)) = serde_json::to_value(repository) else { return String::new() };
     let order = [

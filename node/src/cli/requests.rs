@@ -141,7 +141,6 @@ fn print_requests(requests: &[RepositoryRequest]) -> io::Result<()> {
     print_headed_table(["ID", "STATE", "REQUESTED BY", "URL", "REASON"], rows.collect())
 }
 
-/// Formats a request, one field per line.
 fn details(request: &RepositoryRequest) -> String {
     let repository = request.repository.as_ref();
     let added = repository.map(|repository| format!("{} ({})", repository.name, repository.state));

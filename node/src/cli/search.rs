@@ -51,7 +51,7 @@ pub async fn run(args: &SearchArgs) -> Result<Exit, CommandError> {
     }
 }
 
-/// Returns a query that finds what both queries find.
+/// Combines a saved query with more terms; results must match both.
 fn narrowed(saved: String, more: &str) -> String {
     if more.is_empty() {
         return saved;
@@ -84,7 +84,7 @@ fn limited(query: String, limit: Option<u64>) -> (String, Option<u64>) {
     (replaced.unwrap_or(query), Some(limit))
 }
 
-/// Returns whether all results are requested, on however many pages.
+/// Returns whether the query asks for all results, so that every page must be fetched.
 fn wants_all(query: &str, limit: Option<u64>) -> bool {
     let parsed = parse_query(query, &ParseOptions::new(&AnyLanguage));
     limit.is_none() && parsed.is_ok_and(|parsed| parsed.options.count == Some(Count::All))
@@ -178,7 +178,8 @@ impl Search<'_> {
         let mut listing = Listing::new(args, limit);
         let mut cursor = args.cursor.clone();
         let wants_all = wants_all(typed, limit);
-        // Phrase matches are preferred only for a person; a script gets every line with one of the words.
+        // On a terminal, prefer lines that contain the words as a phrase. A script gets every line with one of the
+        // words.
         let is_for_people = listing.is_for_people() && cursor.is_none() && !is_about;
         let (mut query, apart) = match is_for_people {
             true => self.together(typed).await?,
@@ -318,7 +319,7 @@ fn about(
     Ok(ended(has_results, is_cut_short(answer)))
 }
 
-/// Prints alerts and gaps to standard error, so that a pipe stays clean.
+/// Prints alerts and skipped items to standard error, so that they do not end up in a pipe.
 fn notices(answer: &SearchAnswer) {
     for (index, alert) in answer.alerts.iter().enumerate() {
         eprintln!("note: {}", printable(alert.message.as_bytes()));

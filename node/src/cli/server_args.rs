@@ -18,7 +18,7 @@ struct GivenServer {
     server: Option<String>,
 }
 
-// Not derived: `client.toml` is read only if nothing else names a server, and reading it can fail.
+// Implemented by hand, because reading `client.toml` can fail and must happen only if nothing else names a server.
 impl FromArgMatches for ServerArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let given = GivenServer::from_arg_matches(matches)?.server;

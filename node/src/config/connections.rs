@@ -42,7 +42,7 @@ fn is_default_tenant(tenant: &str) -> bool {
 }
 
 impl ConfiguredConnection {
-    /// Returns the equivalent API request. Its filter sets every field.
+    /// Returns the equivalent API request. Every filter field is set, so that an omitted field resets the stored value.
     pub fn request(&self) -> ConnectRequest {
         let Self { url, kind, include, exclude, topics, .. } = self.clone();
         let Self { no_forks, no_archived, issues, max_megabytes, permissions, .. } = *self;

@@ -66,7 +66,7 @@ fn entry(key: String, value: &Spanned<DeValue>, line: usize) -> Result<Entry, St
         }
         DeValue::Float(number) => (number.as_str().to_owned(), true),
         DeValue::Boolean(value) => (value.to_string(), true),
-        // `[[connections]]`
+        // An array of tables, such as `[[connections]]`.
         DeValue::Array(all) if all.iter().all(|one| one.get_ref().is_table()) => {
             (inline(value.get_ref()), true)
         }

@@ -74,7 +74,7 @@ pub enum ConfigError {
         /// File and line, or flag.
         place: String,
         key: String,
-        /// Similar keys, or empty.
+        /// A "did you mean" hint; empty if no key is similar.
         suggestion: String,
     },
     /// The message omits the value, which may be a secret.
@@ -155,7 +155,7 @@ const FORGE_PERMISSIONS: &str = "forges.permissions_seconds";
 const INTERVALS_OF_PERMISSIONS: u64 = 6;
 /// The default of this setting depends on the provider of cold storage.
 const IDLE_DAYS: &str = "archive.idle_days";
-/// Settings whose defaults depend on who can reach the server.
+/// The defaults of these two settings depend on whether access control is on.
 const LOCAL_PATHS: &str = "git.allow_local_paths";
 const PRIVATE_ADDRESSES: &str = "git.allow_private_addresses";
 

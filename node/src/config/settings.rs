@@ -68,7 +68,7 @@ const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
-/// A setting that configures a library takes its default from that library.
+/// The repository manager's defaults, which the corresponding settings use as their own.
 static MANAGER: LazyLock<ManagerConfig> = LazyLock::new(|| ManagerConfig::new(""));
 
 settings! {

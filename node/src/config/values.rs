@@ -220,7 +220,7 @@ impl Setting for OptionalText {
     }
 }
 
-/// A password in the URL is masked in all output.
+/// An HTTP or HTTPS URL. Its password is masked in all output.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct OptionalUrl(pub Option<Url>);
 
@@ -262,7 +262,7 @@ impl Setting for Ratio {
     }
 }
 
-/// The secret is masked in all output.
+/// A secret, which is masked in all output.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct OptionalSecret(Option<String>);
 
@@ -350,7 +350,7 @@ impl Setting for JoinList {
             let has_port = entry
                 .rsplit_once(':')
                 .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok());
-            // The SRV records of a DNS service have the ports.
+            // An SRV name needs no port, because its records contain the ports.
             let is_service = entry.starts_with('_');
             (has_port || is_service)
                 && !entry.contains(|c: char| c.is_control() || c.is_whitespace())

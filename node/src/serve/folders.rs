@@ -18,7 +18,7 @@ use uuid::Uuid;
 use super::server_file;
 use crate::config::Config;
 
-/// Name of the mark in each folder, which is also the lock file.
+/// Name of the marker file that records the folder's owner. It is also the lock file.
 const MARK: &str = "aeterna-owner.json";
 const CREDENTIALS: &str = "credentials";
 /// How long to wait for a lock. A killed server's child process inherits its locks and keeps them
@@ -167,7 +167,7 @@ fn take_all(folders: &[Folder]) -> Result<FolderLocks, FolderError> {
             folder.check(&data)?;
         }
     }
-    // On a full disk the marks may be missing, so begin with a random identity.
+    // The random id is used only if no marker file can be read or written, as on a full disk.
     let mut taken = FolderLocks { files: Vec::new(), server: Uuid::new_v4() };
     let mut owner = None;
     known.clear();
@@ -297,8 +297,8 @@ impl Folder {
         for entry in fs::read_dir(&self.path)? {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            // Ignore files of file systems and desktops, and the data folder if it is inside the
-            // mirrors' folder.
+            // Ignore files that file systems and desktops create, and the data folder if it is inside the folder of the
+            // mirrors.
             let is_system = name.starts_with('.') || name == "lost+found";
             let has_data = || entry.path().canonicalize().is_ok_and(|path| data.starts_with(path));
             if !is_system && !has_data() {

@@ -72,7 +72,8 @@ impl Ports {
         let stop = starting.stop.clone();
         let api = tokio::spawn(listener::serve(listener, tls, served, limits, stop));
         let operations = probed.map(|(listener, _)| {
-            // The listener's reserve of connections is enough for probes and metrics.
+            // With a limit of 0, only the listener's reserved connections remain, which are enough for probes and
+            // metrics.
             let limits = ListenerLimits { connections: 0, ..limits };
             tokio::spawn(listener::serve(listener, None, probes, limits, last.clone()))
         });

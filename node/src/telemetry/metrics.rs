@@ -374,7 +374,7 @@ impl Metrics {
     pub fn encode(&self, now: &RepositoryGauges) -> String {
         let set = |gauge: &Gauge, value: u64| gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
         if now.by_state.is_empty() {
-            // The last known numbers may be wrong by now.
+            // The catalog is unavailable: export no counts rather than stale ones.
             self.repositories.clear();
         }
         for (state, count) in &now.by_state {

@@ -28,9 +28,8 @@ use super::otel::{ExporterConfig, Protocol};
 
 /// Headers of the W3C Trace Context, in HTTP requests and in calls between nodes.
 pub const HEADERS: [&str; 2] = ["traceparent", "tracestate"];
-/// Capacity of the queue; when it is full, spans are dropped with a warning.
+/// When the queue is full, spans are dropped with a warning.
 const MAX_WAITING: usize = 16_384;
-/// Spans per batch.
 const MAX_SENT: usize = 2048;
 /// Time limit for sending the last spans at shutdown.
 const LAST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -47,8 +46,8 @@ pub fn is_on() -> bool {
 #[derive(Debug)]
 pub struct Traces {
     provider: SdkTracerProvider,
-    /// The runtime of gRPC. It is separate, as spans are sent before the server's runtime starts
-    /// and after it ends.
+    /// Runs the gRPC exporter. It is a separate runtime, as spans are sent before the server's runtime starts and after
+    /// it ends.
     _runtime: Option<Runtime>,
 }
 
@@ -181,7 +180,7 @@ pub fn continue_trace(span: &Span, headers: [Option<&str>; 2]) -> Option<String>
     let named = named.filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned())));
     let named: HashMap<String, String> = named.collect();
     if !named.is_empty() {
-        // This fails only for a span that has started, and this one is new.
+        // This fails only for a span that has already started, and `span` is new.
         let _ = span.set_parent(TraceContextPropagator::new().extract(&named));
     }
     let context = span.context();

@@ -35,7 +35,7 @@ pub struct FoundCommit {
     pub(super) ranges: Vec<[u32; 3]>,
 }
 
-/// Lines of text with their matches. Lines count from 1, as the fence of a block precedes them.
+/// Lines of text with their matches. The first line has number 1, because line 0 is the opening Markdown fence.
 #[derive(Default)]
 struct Preview {
     text: String,
@@ -98,7 +98,8 @@ impl Preview {
 
     fn block(&self, kind: ResultType) -> String {
         let language = if kind == ResultType::Diff { "diff" } else { "COMMIT_EDITMSG" };
-        // A line of a message could otherwise end the block.
+        // The fence must be longer than any run of backticks that starts a line, or that line would close the code
+        // block.
         let leading = |line: &str| line.trim_start().bytes().take_while(|c| *c == b'`').count();
         let fence = "`".repeat(self.text.lines().map(leading).max().unwrap_or(0).max(2) + 1);
         format!("{fence}{language}\n{}{fence}", self.text)

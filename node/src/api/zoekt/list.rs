@@ -33,7 +33,6 @@ pub struct ZoektListRequest {
     pub opts: ZoektListOptions,
 }
 
-/// Options of `/api/list`.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ZoektListOptions {
@@ -57,7 +56,6 @@ impl ZoektListOptions {
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektListReply {
-    /// The matching repositories and their totals.
     pub list: ZoektList,
 }
 
@@ -100,7 +98,6 @@ pub struct ZoektBranch {
     version: String,
 }
 
-/// Metadata of a repository.
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektRepository {
@@ -112,7 +109,7 @@ pub struct ZoektRepository {
     #[serde(rename = "URL")]
     url: String,
     metadata: Option<BTreeMap<String, String>>,
-    /// URL of its remote.
+    /// URL of the git remote.
     source: String,
     branches: Vec<ZoektBranch>,
     sub_repo_map: Option<BTreeMap<String, String>>,
@@ -129,7 +126,6 @@ pub struct ZoektRepository {
     latest_commit_date: &'static str,
 }
 
-/// Metadata of an index.
 #[derive(Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektIndexMetadata {
@@ -149,7 +145,7 @@ pub struct ZoektIndexMetadata {
 #[derive(Clone, Copy, Debug, Default, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektRepoStats {
-    /// Only set in the totals.
+    /// Number of repositories; only set in the totals.
     repos: u64,
     shards: u64,
     documents: u64,

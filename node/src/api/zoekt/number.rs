@@ -12,7 +12,7 @@ pub fn number_of(repository: Uuid) -> u32 {
     current(u32::from_be_bytes([a, b, c, d]).into())
 }
 
-/// Converts an id of 32 bits, which a client may have stored, to the current range.
+/// Maps an id into `1..=LARGEST`. Clients may have stored ids that use all 32 bits.
 pub fn current(number: u64) -> u32 {
     // 0 is not a valid id.
     ((number & u64::from(LARGEST)) as u32).max(1)

@@ -16,7 +16,7 @@ pub struct Returned {
     of_repositories: HashMap<String, usize>,
 }
 
-/// Converts a limit of the options; 0 and less mean no limit.
+/// Converts a limit from the request's options, where 0 or less means unlimited.
 fn limit(wanted: i64) -> usize {
     usize::try_from(wanted).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX)
 }
@@ -36,7 +36,7 @@ impl Returned {
             || self.matches >= limit(self.options.max_match_display_count)
     }
 
-    /// Converts the next results. `contents` has their whole files, if these are requested.
+    /// Converts the next batch of results. `contents` holds the whole files if the request asks for them.
     pub fn files(
         &mut self,
         results: Vec<SearchResult>,

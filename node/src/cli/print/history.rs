@@ -35,7 +35,7 @@ impl<W: Write> Printer<W> {
         }
         if result.kind == ResultType::Commit {
             for chunk in &result.chunks {
-                // The heading has the subject.
+                // Skip line 1, the subject, which the heading already shows.
                 for line in
                     lines(chunk, chunk.content.as_bytes()).iter().filter(|line| line.number > 1)
                 {
