@@ -59,7 +59,9 @@ impl Validity {
             Some(CertificateError::ExpiredContext { not_after, .. }) => {
                 Ok(Self { begins, ends: not_after.as_secs() })
             }
-            other => Err(Error::General(format!("the certificate has no end: {other:?}"))),
+            other => {
+                Err(Error::General(format!("cannot determine the certificate's expiry: {other:?}")))
+            }
         }
     }
 
@@ -151,12 +153,12 @@ impl Collector for Certificates {
         };
         family(
             "code_search_certificate_expiry_timestamp_seconds",
-            "When the certificate in use expires, by what it is for",
+            "Expiry time of the certificate in use, by purpose",
             &|validity| validity.ends as f64,
         )?;
         family(
             "code_search_certificate_left_ratio",
-            "Share of the certificate's lifetime that is left, by what it is for",
+            "Share of the certificate's lifetime that is left, by purpose",
             &|validity| validity.left(now),
         )
     }

@@ -121,11 +121,11 @@ impl Node for NodeService {
         let node = calling_node(&request)?;
         let (metadata, _, message) = request.into_parts();
         if message.shards.len() > MAX_SHARDS as usize {
-            return Err(Status::invalid_argument("more shards are named than any cluster has"));
+            return Err(Status::invalid_argument("the request names too many shards"));
         }
         let permit = permit_of(state, &state.parts, PART_WAIT).await.ok_or_else(|| {
             refused(Problem::too_many(format!(
-                "{} has {} parts of searches to do already (`search.concurrent_parts`)",
+                "{} is already running {} searches for other nodes (`search.concurrent_parts`)",
                 self.cluster.name(),
                 state.config.concurrent_parts
             )))
@@ -163,7 +163,8 @@ impl Node for NodeService {
     ) -> Result<Response<proto::ResumeResponse>, Status> {
         let key = (calling_node(&request)?, request.get_ref().search);
         let all = self.searches.lock();
-        let more = all.get(&key).ok_or_else(|| Status::not_found("no such search has paused"))?;
+        let more =
+            all.get(&key).ok_or_else(|| Status::not_found("no paused search has this id"))?;
         // If the channel is full, the search has been resumed already.
         let _ = more.try_send(());
         Ok(Response::new(proto::ResumeResponse {}))

@@ -87,7 +87,7 @@ pub enum ServeError {
     Open { data: PathBuf, source: Box<ManagerError> },
     /// In a cluster, a repository can be assigned to an owner only after this node has joined.
     #[error(
-        "`--index` is for a node alone; start this one without, and then run `aeterna repo add`"
+        "`--index` does not work in a cluster; start the node without it, then run `aeterna repo add`"
     )]
     IndexInCluster,
     #[error("cannot join a cluster: {0}")]
@@ -381,7 +381,7 @@ async fn end(
         () = ending => {}
         () = stop.forced.cancelled() => {}
         () = tokio::time::sleep(stop.remaining(timeout * END_SHARE / 100)) => {
-            tracing::warn!("work was still running when the time for the shutdown had passed; it continues at the next start");
+            tracing::warn!("work was still running when the shutdown timed out; it continues at the next start");
         }
     }
     stop.drained.cancel();

@@ -145,7 +145,7 @@ pub fn unite_results(results: &mut Vec<Vec<u8>>) {
         }
         // A node of another release wrote JSON that cannot be parsed. The first result is kept, with the count of its
         // part only.
-        Err(error) => tracing::warn!(%error, "cannot combine the states of a repository's parts"),
+        Err(error) => tracing::warn!(%error, "cannot merge the results of a repository's parts"),
     }
     results.truncate(1);
 }

@@ -98,7 +98,7 @@ pub fn table(status: &ClusterStatus) -> String {
     for restore in &status.restores {
         let _ = writeln!(
             text,
-            "shard {} comes to {}: {} of {}{}",
+            "shard {} is being restored on {}: {} of {}{}",
             restore.shard,
             printable(restore.node.as_bytes()),
             HumanBytes(restore.bytes_done),

@@ -145,11 +145,11 @@ fn state_of(connection: &Connection) -> String {
     let issues_error = connection.issues_error.as_ref();
     match (&connection.last_error, &connection.listed_at) {
         (Some(error), _) if connection.permissions_outdated => format!(
-            "private repositories are hidden, as the forge does not tell who may read them: {}",
+            "private repositories are hidden, because the forge does not report their permissions: {}",
             printable(error.as_bytes())
         ),
         (None, _) if connection.permissions_outdated => {
-            "private repositories are hidden until the forge tells who may read them".to_owned()
+            "private repositories are hidden until the forge reports their permissions".to_owned()
         }
         (Some(error), _) => printable(error.as_bytes()),
         (None, None) => "being listed".to_owned(),
@@ -157,7 +157,7 @@ fn state_of(connection: &Connection) -> String {
             format!("{} cannot be added", connection.failed)
         }
         (None, Some(_)) if connection.untold > 0 => {
-            format!("the forge does not tell everything of {}", connection.untold)
+            format!("{} with incomplete data from the forge", connection.untold)
         }
         (None, Some(_)) if connection.broken > 0 => {
             format!("{} with errors; see `aeterna repo list --state error`", connection.broken)

@@ -196,7 +196,7 @@ impl Process {
                 });
             }
             if start.elapsed() > START_TIMEOUT {
-                return Err(failed(format!("it does not listen after {START_TIMEOUT:?}")));
+                return Err(failed(format!("not listening after {START_TIMEOUT:?}")));
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -226,7 +226,7 @@ async fn show(processes: &mut [Process]) -> Result<(), CommandError> {
             }
         }
         if processes.iter().all(|process| process.ended) {
-            return Err(CommandError::Other("every node has ended; the logs say why".to_owned()));
+            return Err(CommandError::Other("all nodes have exited; see their logs".to_owned()));
         }
         let running = processes.iter().zip(&clients).filter(|(process, _)| !process.ended);
         for (_, client) in running {

@@ -82,8 +82,7 @@ async fn index_one(manager: Arc<RepoManager>, url: String) -> Option<String> {
             }
         }
         if changes.changed().await.is_err() {
-            follower
-                .finish("the server stops before it is indexed; it continues at the next start");
+            follower.finish("interrupted by the shutdown; indexing continues at the next start");
             return None;
         }
     }

@@ -146,8 +146,7 @@ fn check_file(result: &SearchResult) -> Result<(), CommandError> {
         | ResultType::Org
         | ResultType::Diff
         | ResultType::Commit => {
-            let detail =
-                "`--vimgrep` prints places in files, and this query finds none: leave out `type:`";
+            let detail = "`--vimgrep` prints positions in files, but this query finds no files: remove `type:`";
             Err(CommandError::Other(detail.to_owned()))
         }
     }
@@ -157,7 +156,7 @@ fn check_file(result: &SearchResult) -> Result<(), CommandError> {
 fn warn_of_several_repositories(repositories: &BTreeSet<String>) {
     if let (true, Some(first)) = (repositories.len() > 1, repositories.first()) {
         eprintln!(
-            "note: these files are in {} repositories, and their paths do not say in which: add repo:{} for one",
+            "note: these files are in {} repositories, which the paths do not name; add repo:{} to search one",
             repositories.len(),
             printable(first.as_bytes())
         );

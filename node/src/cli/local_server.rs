@@ -46,7 +46,7 @@ pub async fn stop(args: &ConfigArgs) -> Result<Exit, CommandError> {
     let url = format!("{}/internal/shutdown", api(&facts)?);
     let response = send(Method::POST, &url, limit + STOP_GRACE).await;
     let response = response.and_then(Response::error_for_status);
-    response.map_err(|error| CommandError::Other(format!("the server does not stop: {error}")))?;
+    response.map_err(|error| CommandError::Other(format!("cannot stop the server: {error}")))?;
     Ok(Exit::Success)
 }
 
@@ -70,7 +70,7 @@ fn running_server(
 /// Replaces an unspecified listen address with loopback.
 fn local_address(address: &str) -> Result<SocketAddr, CommandError> {
     let mut address: SocketAddr = address.parse().map_err(|_| {
-        CommandError::Other(format!("{SERVER_FILE} has {address:?} where an address should be"))
+        CommandError::Other(format!("{SERVER_FILE} has the invalid address {address:?}"))
     })?;
     if address.ip().is_unspecified() {
         address.set_ip(match address.ip() {

@@ -52,7 +52,7 @@ pub async fn login(args: &LoginArgs) -> Result<Exit, CommandError> {
     match client_config::remember(server) {
         Ok(Some(file)) => {
             eprintln!(
-                "commands now use {}, as {} says",
+                "the default server is now {} (saved in {})",
                 printable(server.as_bytes()),
                 file.display()
             );

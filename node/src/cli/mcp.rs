@@ -21,8 +21,9 @@ pub async fn run(args: &McpArgs) -> Result<Exit, CommandError> {
             "waiting for a coding agent, which starts this command itself: see `aeterna docs agents-and-editors`"
         );
     }
-    let failed =
-        |reason: String| CommandError::Other(format!("the agent cannot be served: {reason}"));
+    let failed = |reason: String| {
+        CommandError::Other(format!("the session with the agent failed: {reason}"))
+    };
     match Tools::new(client).serve((tokio::io::stdin(), tokio::io::stdout())).await {
         Ok(running) => {
             running.waiting().await.map_err(|error| failed(error.to_string()))?;

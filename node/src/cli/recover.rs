@@ -22,7 +22,7 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
         eprintln!("warning: {warning}");
     }
     let failed = |error: crate::cluster::recover::RecoverError| {
-        CommandError::Other(format!("the cluster is not recovered: {error}"))
+        CommandError::Other(format!("cannot recover the cluster: {error}"))
     };
     let recovering = PreparedRecovery::prepare(&loaded.config).await.map_err(failed)?;
     let shown = io::stdout().write_all(describe_recovery(&recovering).as_bytes());
@@ -34,7 +34,7 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     match agreed {
         Ok(true) => {
             recovering.carry_out().await.map_err(failed)?;
-            println!("Done. Start this node, then the others: those of the old group join anew.");
+            println!("Done. Start this node, then the others, which will join the new group.");
             Ok(Exit::Success)
         }
         Ok(false) => {
@@ -60,8 +60,8 @@ async fn by_running_node(args: &ClusterRecoverArgs) -> Result<Exit, CommandError
     let plan = ask(true).await?;
     let node = printable(plan.node.as_bytes());
     println!(
-        "{node} will restart and be the only voter until others join it. {} lose their votes for good: go on only when \
-         they will never come back with their disks. No repository and nothing that was indexed is lost.",
+        "{node} will restart and be the only voter until others join it. These voters are removed permanently: {}. \
+         Continue only if they will never return with their disks. No repositories or indexed data are lost.",
         printable(args.lost.join(", ").as_bytes())
     );
     if args.dry_run || !(args.yes || confirm()?) {
@@ -70,8 +70,8 @@ async fn by_running_node(args: &ClusterRecoverArgs) -> Result<Exit, CommandError
     }
     ask(false).await?;
     println!(
-        "{node} restarts now, and the other nodes once it is back. Start them where nothing does so by itself, and look \
-         at `aeterna cluster status`."
+        "{node} is restarting; the other nodes stop once it is back. Start them again unless a supervisor does, then \
+         check `aeterna cluster status`."
     );
     Ok(Exit::Success)
 }
@@ -80,7 +80,7 @@ fn confirm() -> Result<bool, CommandError> {
     if !io::stdin().is_terminal() {
         return Err(CommandError::Other("no terminal to confirm on; add `--yes`".to_owned()));
     }
-    print!("Make the group anew? [y/N] ");
+    print!("Replace the Raft group? [y/N] ");
     io::stdout().flush()?;
     let mut answer = String::new();
     io::stdin().lock().read_line(&mut answer)?;
@@ -101,33 +101,33 @@ fn describe_recovery(recovering: &PreparedRecovery) -> String {
     let _ = writeln!(text, "voters of the old group: {}", names(&mut voting));
     let _ = writeln!(
         text,
-        "other nodes that run now: {}",
+        "other running nodes: {}",
         names(&mut running.iter().map(|name| name.as_str()))
     );
     let _ = match source {
         MapSource::Disk => writeln!(
             text,
-            "shard map: version {} from this disk. Changes that only lost voters had are lost: an \
-             owner, a move or a pin may be an older one.",
+            "shard map: version {} from this disk. Changes that only the lost voters had stored are lost: \
+             owners, moves and pins may be out of date.",
             known.version()
         ),
         MapSource::Node(name) => writeln!(
             text,
-            "shard map: version {} from {name}, which is newer than what this disk has. Changes that \
-             only lost voters had are lost: an owner, a move or a pin may be an older one.",
+            "shard map: version {} from {name}, which is newer than the one on this disk. Changes that \
+             only the lost voters had stored are lost: owners, moves and pins may be out of date.",
             known.version()
         ),
         MapSource::Nothing => writeln!(
             text,
-            "shard map: nobody has one. Every shard gets an owner anew when nodes are there; pins \
-             and capacities of nodes that do not come back are lost."
+            "shard map: nobody has one. All shards are reassigned when nodes join; pins \
+             and capacities of nodes that do not return are lost."
         ),
     };
     let _ = writeln!(
         text,
-        "The group is made anew with this node as its only voter, as incarnation {}, and every shard \
-         gets a higher epoch. No repository and nothing that was indexed is lost. The voters of the old \
-         group lose their votes for good: go on only when most of them will never come back.",
+        "A new Raft group (incarnation {}) is created with this node as its only voter, and every shard \
+         gets a higher epoch. No repositories or indexed data are lost. The voters of the old group \
+         lose their votes permanently: continue only if most of them will never return.",
         map.incarnation()
     );
     text

@@ -197,7 +197,7 @@ impl Search<'_> {
                     remove_repeated(&mut related, &corrected.results);
                     query = corrected.query;
                     let shown = printable(query.as_bytes());
-                    eprintln!("nothing has this as it is typed; these are the results of: {shown}");
+                    eprintln!("no results for the query as typed; showing results for: {shown}");
                     continue;
                 }
             }
@@ -336,7 +336,7 @@ fn notices(answer: &SearchAnswer) {
         eprintln!("{}", skipped_line(skipped));
     }
     if !answer.complete && answer.skipped.is_empty() {
-        eprintln!("incomplete: not everything that may match was looked at");
+        eprintln!("incomplete: some files that may match were not searched");
     }
 }
 

@@ -36,7 +36,7 @@ pub async fn run(args: &StorageArgs) -> Result<Exit, CommandError> {
     let failed = |error: &dyn std::fmt::Display| CommandError::Other(error.to_string());
     let audit = audit.map_err(|error| failed(&error))?.ok_or_else(|| {
         failed(&format!(
-            "{} is no cluster's: it has no cluster.json; check the settings of `cold_storage`",
+            "{} belongs to no cluster: it has no cluster.json; check the settings of `cold_storage`",
             cold.describe()
         ))
     })?;
@@ -64,7 +64,7 @@ pub(super) fn open(args: &ConfigArgs) -> Result<ColdStorage, CommandError> {
         && !folder.is_dir()
     {
         let text = format!(
-            "there is no folder {}; name that of the cluster with `cold_storage.path`",
+            "there is no folder {}; set `cold_storage.path` to the cluster's folder",
             folder.display()
         );
         return Err(CommandError::Other(text));
@@ -127,7 +127,7 @@ fn table(place: &str, audit: &Audit, full: bool) -> String {
         HumanBytes(audit.bytes),
     ));
     for problem in &audit.problems {
-        let needed = if problem.is_needed { "" } else { " (nothing needs it any more)" };
+        let needed = if problem.is_needed { "" } else { " (no longer needed)" };
         text.push_str(&format!("problem: {}{needed}\n", printable(problem.message.as_bytes())));
     }
     let left_off = audit.problem_count.saturating_sub(audit.problems.len() as u64);

@@ -85,18 +85,18 @@ settings! {
     /// Streaming replicas of the PostgreSQL database, separated by commas; the node reads lists from them. Default: it
     /// reads everything from the database.
     database_replica_urls: DatabaseUrls = DatabaseUrls::default(), "database_replica_urls", "DATABASE_REPLICA_URLS", None;
-    /// File with the password of the database's user, instead of one in `database_url`; the same for the replicas. A
+    /// File with the password of the database's user, instead of one in `database_url`; also used for the replicas. A
     /// replaced password is used at once.
     database_password_file: OptionalText = OptionalText::default(), "database_password_file", "DATABASE_PASSWORD_FILE", None;
     /// Maximum number of database connections, and of connections to each replica.
     database_connections: u64 = MANAGER.database_connections.into(), "database_connections", "AETERNA_DATABASE_CONNECTIONS", Some((1, 1000));
     /// Redis server that caches first pages of searches and permissions, or servers of a Redis Cluster separated by
-    /// commas: `redis://USER:PASSWORD@HOST:PORT`, or `rediss://` for TLS. Anyone who can read it can read code. Default: each
+    /// commas: `redis://USER:PASSWORD@HOST:PORT`, or `rediss://` for TLS. The cache contains source code. Default: each
     /// node caches in memory.
     redis_url: RedisUrl = RedisUrl::default(), "redis_url", "REDIS_URL", None;
     /// File with the password for Redis, instead of one in `redis_url`. A replaced password is used at once.
     redis_password_file: OptionalText = OptionalText::default(), "redis_password_file", "REDIS_PASSWORD_FILE", None;
-    /// Memory, in bytes, for the same cache without Redis; 0 disables it.
+    /// Size, in bytes, of the in-memory cache that is used without Redis; 0 disables it.
     cache_bytes: u64 = 64 * MIB, "cache_bytes", "AETERNA_CACHE_BYTES", Some((0, 64 * GIB));
     /// Name of this node; unique in a cluster, and kept across restarts.
     node_name: String = "local".to_owned(), "node_name", "SHARD_ID", None;
@@ -140,8 +140,8 @@ settings! {
     /// Interval, in milliseconds, at which a replica checks for new uploads of its shard's owner. Idle shards are
     /// checked up to five times less often.
     follow_every_ms: u64 = aeterna_repo::defaults::FOLLOW_EVERY_MS, "cluster.follow_every_ms", "AETERNA_CLUSTER_FOLLOW_EVERY_MS", Some((100, 60_000));
-    /// Size, in bytes, of the contents of one index part. A larger repository, counted over all its indexed
-    /// revisions, is split into parts on several nodes and searched as one.
+    /// Size, in bytes, of the file contents in one part of a repository. A larger repository, counted over all its
+    /// indexed revisions, is split into parts on several nodes and searched as one.
     part_bytes: u64 = aeterna_repo::defaults::PART_BYTES, "cluster.part_bytes", "AETERNA_CLUSTER_PART_BYTES", Some((1024, 1 << 50));
     /// Milliseconds after which a search gives up on another node that does not respond.
     peer_timeout_ms: u64 = 2000, "cluster.peer_timeout_ms", "AETERNA_CLUSTER_PEER_TIMEOUT_MS", Some((100, 600_000));
@@ -247,7 +247,7 @@ settings! {
     /// Number of days after which the events and deliveries of alerts are removed.
     alerts_keep_days: u64 = 30, "alerts.keep_days", "AETERNA_ALERTS_KEEP_DAYS", Some((2, 3650));
     /// Public hosts that alerts may post to, separated by commas, such as `hooks.slack.com,*.example.com`. An empty
-    /// text allows none.
+    /// value allows none.
     alerts_hosts: HostList = HostList::any(), "alerts.hosts", "AETERNA_ALERTS_HOSTS", None;
     /// Further hosts that alerts may post to, even at a private or loopback address and over `http://`.
     alerts_private_hosts: HostList = HostList::default(), "alerts.private_hosts", "AETERNA_ALERTS_PRIVATE_HOSTS", None;
@@ -348,8 +348,8 @@ settings! {
     /// Maximum number of results of a search with `count:all`.
     max_results: u64 = 100_000, "search.max_results", "AETERNA_SEARCH_MAX_RESULTS", Some((1, 10_000_000));
     /// Memory, in bytes, for results of all searches that are found and not sent yet, such as those of `count:all`
-    /// whose clients read slowly. One search gets at most a quarter. When the memory is used up, searches find their
-    /// results again as they are sent, and hold about 2 MiB each.
+    /// whose clients read slowly. One search gets at most a quarter. When the memory is used up, searches recompute
+    /// their results while sending them, and hold about 2 MiB each.
     held_bytes: u64 = 256 * MIB, "search.held_bytes", "AETERNA_SEARCH_HELD_BYTES", Some((0, 64 * GIB));
     /// Maximum length of a query, in bytes.
     max_query_bytes: u64 = 8 * KIB, "search.max_query_bytes", "AETERNA_SEARCH_MAX_QUERY_BYTES", Some((16, 8 * KIB));
@@ -359,8 +359,8 @@ settings! {
     concurrent_searches: u64 = 64, "search.concurrent_searches", "AETERNA_SEARCH_CONCURRENT_SEARCHES", Some((1, 4096));
     /// Maximum time, in seconds, that a search waits for a free slot before it gets status 429. 0 refuses it at once.
     search_queue_seconds: u64 = 10, "search.queue_seconds", "AETERNA_SEARCH_QUEUE_SECONDS", Some((0, 3600));
-    /// Maximum number of concurrent partial searches on behalf of other nodes; further ones wait for a
-    /// second, and are refused then.
+    /// Maximum number of concurrent partial searches on behalf of other nodes; further ones wait up to a second, then
+    /// are refused.
     concurrent_parts: u64 = 128, "search.concurrent_parts", "AETERNA_SEARCH_CONCURRENT_PARTS", Some((1, 4096));
     /// Default search timeout, in seconds: a search that reaches it returns what it has found. The qualifier
     /// `timeout:` overrides it.
@@ -374,8 +374,8 @@ settings! {
     workers: u64 = MANAGER.workers as u64, "indexing.workers", "AETERNA_INDEXING_WORKERS", Some((1, 256));
     /// Threads per indexing job; 0 uses one per processor.
     indexing_threads: u64 = 0, "indexing.threads", "AETERNA_INDEXING_THREADS", Some((0, 1024));
-    /// With access control, store the files that private forks have in common once, as for public ones. Someone who
-    /// can push to one fork can then test guesses at whole files of another.
+    /// With access control, store the files that private forks have in common once, as for public ones. Someone who can
+    /// push to one fork can then confirm a guess of a whole file in another fork.
     share_private_files: bool = false, "indexing.share_private_files", "AETERNA_INDEXING_SHARE_PRIVATE_FILES", None;
     /// Disk usage, in percent, above which fetching and indexing pause until space is freed. Searches and
     /// removals continue.
@@ -411,8 +411,8 @@ settings! {
     /// Allow repositories to be added by local path. Everyone who can add repositories can then read every
     /// repository that the server can read. With access control, the default is `false`.
     allow_local_paths: bool = MANAGER.git.allow_local_paths, "git.allow_local_paths", "AETERNA_GIT_ALLOW_LOCAL_PATHS", None;
-    /// Allow git servers at private, loopback and other non-public addresses. With access control, the default is
-    /// `false`: everyone who can request repositories can then make the server connect to hosts of its own network.
+    /// Allow git servers at private, loopback and other non-public addresses. Everyone who can request repositories can
+    /// then make the server connect to hosts of its own network. With access control, the default is `false`.
     allow_private_addresses: bool = true, "git.allow_private_addresses", "AETERNA_GIT_ALLOW_PRIVATE_ADDRESSES", None;
     /// Allow unencrypted `http://` URLs.
     allow_http: bool = MANAGER.git.allow_http, "git.allow_http", "AETERNA_GIT_ALLOW_HTTP", None;

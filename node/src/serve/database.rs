@@ -78,7 +78,7 @@ impl DatabaseLock {
                 _ => 0,
             };
             starting.waits_for(format!(
-                "the server with the data folder {}, which has the database, or is gone",
+                "the database lock of the server with the data folder {} to expire",
                 now.name
             ));
             seen = Some((now, looks));
@@ -109,8 +109,8 @@ async fn count(catalog: Catalog, start: Uuid, stop: Stop) {
         match catalog.renew_database(start).await {
             Ok(true) => {}
             Ok(false) => {
-                let reason = "another server has taken the database, as this one did not use it for a while or has a \
-                              copied data folder";
+                let reason = "another server has taken the database, because this server did not renew its lock in \
+                              time or has a copied data folder";
                 return stop.fail(reason.to_owned());
             }
             // Other parts of the server report that the database is unavailable.

@@ -108,7 +108,7 @@ impl Listening {
     pub async fn end(self) {
         let ended = |outcome: Result<(), JoinError>| {
             if let Err(error) = outcome {
-                tracing::error!(%error, "a listener ended without a result");
+                tracing::error!(%error, "a listener task panicked or was cancelled");
             }
         };
         ended(self.api.await);

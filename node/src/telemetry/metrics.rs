@@ -221,14 +221,10 @@ impl Metrics {
             Unit::Seconds,
             self.step_duration.clone(),
         );
-        to.register(
-            "code_search_searches",
-            "Searches by how they ended",
-            self.search_outcomes.clone(),
-        );
+        to.register("code_search_searches", "Searches by outcome", self.search_outcomes.clone());
         to.register(
             "code_search_searches_incomplete",
-            "Searches that lacked a part of their answer, by each reason in `skipped`",
+            "Incomplete searches, by each reason in `skipped`",
             self.search_gaps.clone(),
         );
         to.register(
@@ -238,13 +234,13 @@ impl Metrics {
         );
         to.register_with_unit(
             "code_search_repo_indexing_duration",
-            "Time from the start of a repository's work until its text can be searched",
+            "Time from the start of a repository's job until its text can be searched",
             Unit::Seconds,
             self.indexing_duration.clone(),
         );
         to.register_with_unit(
             "code_search_git_operation_duration",
-            "Time of a call of a git remote, by how it ended: succeeded, or the code of the error",
+            "Duration of calls to git remotes, by outcome: succeeded, or the error code",
             Unit::Seconds,
             self.git_duration.clone(),
         );
@@ -267,12 +263,12 @@ impl Metrics {
         );
         to.register(
             "code_search_indexing_paused",
-            "1 while fetching and indexing wait for room on the disk",
+            "1 while fetching and indexing wait for free disk space",
             self.indexing_paused.clone(),
         );
         to.register(
             "code_search_forge_permissions_outdated",
-            "Connections whose private repositories are hidden, as the forge does not tell who may read them",
+            "Connections whose private repositories are hidden, because the forge does not report their permissions",
             self.outdated_permissions.clone(),
         );
         to.register_with_unit(

@@ -107,7 +107,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
             "true" => true,
             "false" => false,
             _ => {
-                self.warn(name, &value, "expected true or false, and takes it for false");
+                self.warn(name, &value, "expected true or false; using false");
                 false
             }
         }
@@ -144,7 +144,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
                 "http/protobuf" => Protocol::Http,
                 "grpc" => Protocol::Grpc,
                 _ => {
-                    self.warn(&name, &value, "expected http/protobuf or grpc, and uses the first");
+                    self.warn(&name, &value, "expected http/protobuf or grpc; using http/protobuf");
                     Protocol::Http
                 }
             },
@@ -155,7 +155,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
         if let Some((name, value)) = self.of_traces("COMPRESSION")
             && !["gzip", "none"].contains(&value.as_str())
         {
-            self.warn(&name, &value, "expected gzip or none, and does not compress");
+            self.warn(&name, &value, "expected gzip or none; using none");
         }
     }
 
@@ -164,7 +164,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
         match value.parse() {
             Ok(millis @ 1..) => Duration::from_millis(millis),
             _ => {
-                self.warn(&name, &value, "expected milliseconds, and waits for 10 seconds");
+                self.warn(&name, &value, "expected milliseconds; using 10000");
                 SEND_TIMEOUT
             }
         }
@@ -210,7 +210,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
         let Some(value) = self.get(NAME) else { return 1.0 };
         let share = value.parse().ok().filter(|share| (0.0..=1.0).contains(share));
         share.unwrap_or_else(|| {
-            self.warn(NAME, &value, "expected a number from 0 to 1, and sends all traces");
+            self.warn(NAME, &value, "expected a number from 0 to 1; using 1");
             1.0
         })
     }

@@ -41,7 +41,7 @@ impl Search<'_> {
             let shown = listing.shown();
             listing.end(query, answer.stats.document_count, false)?;
             if cursor.is_some() {
-                eprintln!("the best {shown} files shown; use --limit N for more");
+                eprintln!("showing the best {shown} files; use --limit N for more");
             }
             return Ok(ended(shown > 0, is_cut));
         }
