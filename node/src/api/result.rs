@@ -47,7 +47,7 @@ pub fn write_result(found: &Match, into: &mut Vec<u8>) {
     field(into, ",\"repository\":", &found.repository.name);
     field(into, ",\"repositoryId\":", &found.repository.whole().to_string());
     match &ticket {
-        Some(ticket) => write_place_of_ticket(ticket, into),
+        Some(ticket) => write_ticket_location(ticket, into),
         None => write_place(found, into),
     }
     field(into, ",\"language\":", &found.language);
@@ -99,7 +99,7 @@ fn write_place(found: &Match, into: &mut Vec<u8>) {
 }
 
 /// Writes the location of an issue, wiki page or account: no commit, no branches, and a synthetic path.
-fn write_place_of_ticket(ticket: &Ticket, into: &mut Vec<u8>) {
+fn write_ticket_location(ticket: &Ticket, into: &mut Vec<u8>) {
     let name = match ticket.number {
         Some(number) => number.to_string(),
         None if ticket.kind.is_account() => ticket.author.clone(),

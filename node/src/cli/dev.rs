@@ -30,7 +30,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 /// gets a node's port while the node starts or restarts.
 const GOSSIP_PORTS: Range<u16> = 20_000..32_000;
 /// Distance between the first ports that two `cluster dev` processes try, so that they seldom compete for a port.
-const PORTS_OF_A_PROCESS: u32 = 64;
+const PORT_STRIDE: u32 = 64;
 
 #[derive(Serialize, Deserialize)]
 struct NodeAddresses {
@@ -116,7 +116,7 @@ struct GossipPort {
 impl GossipPort {
     fn reserve(count: usize) -> io::Result<Vec<Self>> {
         let room = GOSSIP_PORTS.len();
-        let first = std::process::id().wrapping_mul(PORTS_OF_A_PROCESS) as usize % room;
+        let first = std::process::id().wrapping_mul(PORT_STRIDE) as usize % room;
         let ports = GOSSIP_PORTS.cycle().skip(first).take(room);
         let found: Vec<Self> = ports.filter_map(|port| Self::of(port).ok()).take(count).collect();
         if found.len() < count {

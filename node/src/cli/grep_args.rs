@@ -67,8 +67,8 @@ impl GrepArgs {
         let (without, globs): (Vec<&str>, Vec<&str>) =
             self.glob.iter().map(String::as_str).partition(|glob| glob.starts_with('!'));
         let languages = self.types.iter().map(|language| filter("lang", language)).collect();
-        let filters = [any_of(globs.into_iter().map(of_path).collect()), any_of(languages)];
-        let without = without.iter().map(|glob| format!("-{}", of_path(&glob[1..])));
+        let filters = [any_of(globs.into_iter().map(path_filter).collect()), any_of(languages)];
+        let without = without.iter().map(|glob| format!("-{}", path_filter(&glob[1..])));
         let filters = filters.into_iter().filter(|filter| !filter.is_empty()).chain(without);
         filters.fold(query, |query, filter| Narrowed::new(&query).with(&filter))
     }
@@ -83,7 +83,7 @@ fn any_of(mut terms: Vec<String>) -> String {
 
 /// Converts a glob of `-g`, which follows `.gitignore`, into a `path:` filter. A glob with a slash is anchored at the
 /// repository's root, and a glob without wildcards is the whole name of a file or folder.
-fn of_path(glob: &str) -> String {
+fn path_filter(glob: &str) -> String {
     // White space would need quotes, and quotes would turn the glob into plain text.
     let glob = glob.replace(char::is_whitespace, "?");
     let name = glob.trim_end_matches('/');

@@ -96,7 +96,7 @@ fn kind(text: &str, after_word: bool, search: &mut Command) -> Result<Kind, clap
     // `-type` and `-exact` mean "exclude this word", although `--type` and `--exact` are flags.
     let is_ambiguous = |flag: &Arg| {
         flag.get_long() == Some(rest)
-            && !is_of_ripgrep(flag)
+            && !is_ripgrep_flag(flag)
             && flag.get_help_heading() != Some(QUESTIONS)
     };
     if search.get_arguments().any(is_ambiguous) {
@@ -109,7 +109,7 @@ fn kind(text: &str, after_word: bool, search: &mut Command) -> Result<Kind, clap
 }
 
 /// Returns whether a flag exists for compatibility with ripgrep.
-fn is_of_ripgrep(flag: &Arg) -> bool {
+fn is_ripgrep_flag(flag: &Arg) -> bool {
     flag.get_help_heading() == Some(HEADING)
 }
 
@@ -120,7 +120,7 @@ fn short_flags(letters: &str, after_word: bool, search: &Command) -> Option<Kind
     for (at, letter) in letters.char_indices() {
         let flag = search.get_arguments().find(|flag| flag.get_short() == Some(letter))?;
         let is_context = matches!(letter, 'A' | 'B');
-        if after_word && is_of_ripgrep(flag) && !is_context && letters.len() > 1 {
+        if after_word && is_ripgrep_flag(flag) && !is_context && letters.len() > 1 {
             return None;
         }
         if flag.get_action().takes_values() {

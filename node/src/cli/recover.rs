@@ -15,7 +15,7 @@ use crate::config;
 
 pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     if !args.lost.is_empty() {
-        return by_running_node(args).await;
+        return recover_running_node(args).await;
     }
     let loaded = config::load(args.config.config.as_deref(), &args.config.values())?;
     for warning in &loaded.warnings {
@@ -50,7 +50,7 @@ pub async fn run(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
 }
 
 /// Asks the server to restart and to recover the group during its start.
-async fn by_running_node(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
+async fn recover_running_node(args: &ClusterRecoverArgs) -> Result<Exit, CommandError> {
     let client = Client::new(&args.server.server)?;
     let path = ["api", "v1", "cluster", "recover"];
     let ask = async |dry_run: bool| -> Result<RecoverPlan, CommandError> {

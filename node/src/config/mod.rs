@@ -130,7 +130,7 @@ fn load_from(
         && !loaded.sources.contains_key(FORGE_PERMISSIONS)
     {
         let interval = loaded.config.forge_interval_seconds;
-        loaded.config.forge_permissions_seconds = interval * INTERVALS_OF_PERMISSIONS;
+        loaded.config.forge_permissions_seconds = interval * PERMISSION_INTERVALS;
     }
     if !loaded.sources.contains_key(IDLE_DAYS) && loaded.config.cold_provider == ColdProvider::Local
     {
@@ -149,10 +149,10 @@ fn load_from(
 /// If only `SYNC_INTERVAL` is set, its value is also the default of `QUIET_INTERVAL`.
 const SYNC_INTERVAL: &str = "indexing.sync_interval_seconds";
 const QUIET_INTERVAL: &str = "indexing.quiet_sync_interval_seconds";
-/// If only `FORGE_INTERVAL` is set, `FORGE_PERMISSIONS` defaults to `INTERVALS_OF_PERMISSIONS` such intervals.
+/// If only `FORGE_INTERVAL` is set, `FORGE_PERMISSIONS` defaults to `PERMISSION_INTERVALS` such intervals.
 const FORGE_INTERVAL: &str = "forges.interval_seconds";
 const FORGE_PERMISSIONS: &str = "forges.permissions_seconds";
-const INTERVALS_OF_PERMISSIONS: u64 = 6;
+const PERMISSION_INTERVALS: u64 = 6;
 /// The default of this setting depends on the provider of cold storage.
 const IDLE_DAYS: &str = "archive.idle_days";
 /// The defaults of these two settings depend on whether access control is on.

@@ -27,7 +27,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Unchanged reads after which the holder counts as dead: 20 s, ten times [`COUNT_EVERY`].
 const MAX_UNCHANGED_READS: u32 = 40;
 /// Time limit for releasing the database during shutdown.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Exclusive use of a PostgreSQL database.
 pub struct DatabaseLock {
@@ -66,13 +66,13 @@ impl DatabaseLock {
         loop {
             let silent = seen
                 .as_ref()
-                .filter(|(_, looks)| *looks >= MAX_UNCHANGED_READS)
+                .filter(|(_, reads)| *reads >= MAX_UNCHANGED_READS)
                 .map(|(other, _)| other);
             let Some(now) = catalog.acquire_database(&new, silent).await.map_err(failed)? else {
                 break;
             };
-            let looks = match seen {
-                Some((before, looks)) if before == now => looks + 1,
+            let reads = match seen {
+                Some((before, reads)) if before == now => reads + 1,
                 // The counter has changed, or another server has just taken the database.
                 Some(_) if !now.start.is_nil() => return Err(ServeError::Database(now.name)),
                 _ => 0,
@@ -81,7 +81,7 @@ impl DatabaseLock {
                 "the database lock of the server with the data folder {} to expire",
                 now.name
             ));
-            seen = Some((now, looks));
+            seen = Some((now, reads));
             sleep(POLL_INTERVAL).await;
         }
         starting.stop_waiting();
@@ -91,7 +91,7 @@ impl DatabaseLock {
 
     pub async fn leave(self) {
         self.counting.abort();
-        let left = timeout(LEAVE_TIMEOUT, self.catalog.release_database(self.start)).await;
+        let left = timeout(RELEASE_TIMEOUT, self.catalog.release_database(self.start)).await;
         if !matches!(left, Ok(Ok(()))) {
             tracing::warn!(
                 "cannot release the database, which does not answer; the next server has to wait for it"

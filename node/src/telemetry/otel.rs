@@ -78,7 +78,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
             address,
             protocol,
             timeout: self.timeout(),
-            authorities: self.of_traces("CERTIFICATE").map(|(_, path)| PathBuf::from(path)),
+            authorities: self.trace_variable("CERTIFICATE").map(|(_, path)| PathBuf::from(path)),
             identity: self.identity(),
             sampler: self.sampler(config.traces_ratio.0),
             resource: self.resource(config),
@@ -91,7 +91,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
     }
 
     /// Returns the name and value of the trace-specific variable, or else of the general variable.
-    fn of_traces(&self, what: &str) -> Option<(String, String)> {
+    fn trace_variable(&self, what: &str) -> Option<(String, String)> {
         let names = ["TRACES_", ""].map(|signal| format!("OTEL_EXPORTER_OTLP_{signal}{what}"));
         names.into_iter().find_map(|name| self.get(&name).map(|value| (name, value)))
     }
@@ -138,7 +138,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
     }
 
     fn protocol(&mut self) -> Protocol {
-        match self.of_traces("PROTOCOL") {
+        match self.trace_variable("PROTOCOL") {
             None => Protocol::Http,
             Some((name, value)) => match value.as_str() {
                 "http/protobuf" => Protocol::Http,
@@ -152,7 +152,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
     }
 
     fn check_compression(&mut self) {
-        if let Some((name, value)) = self.of_traces("COMPRESSION")
+        if let Some((name, value)) = self.trace_variable("COMPRESSION")
             && !["gzip", "none"].contains(&value.as_str())
         {
             self.warn(&name, &value, "expected gzip or none; using none");
@@ -160,7 +160,7 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
     }
 
     fn timeout(&mut self) -> Duration {
-        let Some((name, value)) = self.of_traces("TIMEOUT") else { return SEND_TIMEOUT };
+        let Some((name, value)) = self.trace_variable("TIMEOUT") else { return SEND_TIMEOUT };
         match value.parse() {
             Ok(millis @ 1..) => Duration::from_millis(millis),
             _ => {
@@ -171,8 +171,8 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
     }
 
     fn identity(&mut self) -> Option<(PathBuf, PathBuf)> {
-        let key = self.of_traces("CLIENT_KEY");
-        let certificate = self.of_traces("CLIENT_CERTIFICATE");
+        let key = self.trace_variable("CLIENT_KEY");
+        let certificate = self.trace_variable("CLIENT_CERTIFICATE");
         match (key, certificate) {
             (Some((_, key)), Some((_, certificate))) => Some((key.into(), certificate.into())),
             (None, None) => None,

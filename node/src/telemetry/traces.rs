@@ -29,10 +29,10 @@ use super::otel::{ExporterConfig, Protocol};
 /// Headers of the W3C Trace Context, in HTTP requests and in calls between nodes.
 pub const HEADERS: [&str; 2] = ["traceparent", "tracestate"];
 /// When the queue is full, spans are dropped with a warning.
-const MAX_WAITING: usize = 16_384;
-const MAX_SENT: usize = 2048;
+const MAX_QUEUE_SPANS: usize = 16_384;
+const MAX_BATCH_SPANS: usize = 2048;
 /// Time limit for sending the last spans at shutdown.
-const LAST_TIMEOUT: Duration = Duration::from_secs(2);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 static IS_ON: AtomicBool = AtomicBool::new(false);
 
@@ -72,8 +72,8 @@ impl Traces {
             }
         };
         let batches = BatchConfigBuilder::default()
-            .with_max_queue_size(MAX_WAITING)
-            .with_max_export_batch_size(MAX_SENT)
+            .with_max_queue_size(MAX_QUEUE_SPANS)
+            .with_max_export_batch_size(MAX_BATCH_SPANS)
             .build();
         let batches = BatchSpanProcessor::builder(exporter).with_batch_config(batches).build();
         let about = sending.resource.into_iter().map(|(name, value)| KeyValue::new(name, value));
@@ -93,7 +93,7 @@ impl Traces {
 
 impl Drop for Traces {
     fn drop(&mut self) {
-        if let Err(error) = self.provider.shutdown_with_timeout(LAST_TIMEOUT) {
+        if let Err(error) = self.provider.shutdown_with_timeout(FLUSH_TIMEOUT) {
             tracing::warn!(%error, "the last spans were not sent");
         }
     }

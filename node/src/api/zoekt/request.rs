@@ -62,18 +62,18 @@ pub fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, serde_json::Error> {
     let wrong = |what: &str| <serde_json::Error as serde::de::Error>::custom(what);
     let value: Value = values.next().unwrap_or_else(|| Err(wrong("nothing is there")))?;
     match value {
-        Value::Object(_) => serde_json::from_value(folded(value)),
+        Value::Object(_) => serde_json::from_value(normalised(value)),
         _ => Err(wrong("it is not an object")),
     }
 }
 
 /// Converts field names to lower case, and removes null fields.
-fn folded(value: Value) -> Value {
+fn normalised(value: Value) -> Value {
     match value {
         Value::Object(fields) => fields
             .into_iter()
             .filter(|(_, value)| !value.is_null())
-            .map(|(name, value)| (name.to_lowercase(), folded(value)))
+            .map(|(name, value)| (name.to_lowercase(), normalised(value)))
             .collect(),
         other => other,
     }

@@ -13,7 +13,7 @@ pub struct Returned {
     /// Number of matches returned so far.
     pub(super) matches: usize,
     /// Number of matches returned so far, by repository.
-    of_repositories: HashMap<String, usize>,
+    by_repository: HashMap<String, usize>,
 }
 
 /// Converts a limit from the request's options, where 0 or less means unlimited.
@@ -23,7 +23,7 @@ fn limit(wanted: i64) -> usize {
 
 impl Returned {
     pub fn new(options: ZoektOptions) -> Self {
-        Self { options, matches: 0, of_repositories: HashMap::new() }
+        Self { options, matches: 0, by_repository: HashMap::new() }
     }
 
     pub fn options(&self) -> &ZoektOptions {
@@ -49,7 +49,7 @@ impl Returned {
             if self.is_full() {
                 break;
             }
-            let before = self.of_repositories.entry(found.repository.clone()).or_default();
+            let before = self.by_repository.entry(found.repository.clone()).or_default();
             if *before >= limit(self.options.shard_repo_max_match_count) {
                 continue;
             }
