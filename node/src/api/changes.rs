@@ -17,7 +17,7 @@ pub struct Change {
     pub authored_at: String,
     /// Name and e-mail address of the committer.
     pub committer: String,
-    /// Commit date. Results are sorted by this time, newest first.
+    /// Git's committer date. Results are sorted by this time, newest first.
     pub committed_at: String,
     /// The first line of the commit message.
     pub subject: String,

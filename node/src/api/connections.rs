@@ -177,7 +177,6 @@ pub struct Connection {
     pub webhook: Option<Webhook>,
 }
 
-/// An error about one of a forge's repositories.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct RepositoryError {
     /// The repository's name on the forge.

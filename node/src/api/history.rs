@@ -96,7 +96,6 @@ impl From<PathLog> for FileHistory {
 pub struct BlamedLines {
     /// Number of the first line, from 1.
     pub first: u32,
-    /// Number of the last line.
     pub last: u32,
     /// Id of the commit; null if the time limit was reached, or if the server lacks the commit.
     pub commit: Option<String>,

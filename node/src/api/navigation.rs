@@ -47,7 +47,6 @@ impl PositionParameters {
         Some(Self { repo, path, line: line.parse().ok()?, ..Self::default() })
     }
 
-    /// Returns the parameters as a query string.
     pub fn encoded(&self) -> String {
         // This cannot fail: all fields are texts or numbers.
         serde_urlencoded::to_string(self).unwrap_or_default()
@@ -148,7 +147,6 @@ impl From<syntax::Confidence> for Confidence {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Place {
-    /// Name of the repository.
     pub repository: String,
     /// The branch, tag or commit that was read.
     pub revision: String,
@@ -165,7 +163,6 @@ pub struct Place {
     /// Column after the name; equal to `column` if the place is a whole file, such as a module.
     pub end_column: u32,
     pub confidence: Confidence,
-    /// Whether the name is defined here.
     pub is_definition: bool,
     /// Kind of a definition, such as `method`, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -17,7 +17,6 @@ pub struct ProblemBody {
     pub kind: String,
     /// Reason phrase of the HTTP status.
     pub title: String,
-    /// HTTP status.
     pub status: u16,
     /// Description of the error and its remedy.
     pub detail: String,

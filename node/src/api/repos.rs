@@ -87,7 +87,7 @@ pub struct Repository {
     pub fork: bool,
     /// Whether the repository is marked as archived on its forge. Unrelated to `archive`.
     pub archived: bool,
-    /// Whether the repository is public on its forge.
+    /// Whether anyone may read the repository at its remote.
     pub public: bool,
     pub created_at: String,
     /// When this record was last changed; not the time of the last commit.

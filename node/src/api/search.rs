@@ -343,7 +343,6 @@ pub struct Facets {
     pub relation: Relation,
 }
 
-/// A value of a facet.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct FacetValue {
     /// A value of the attribute, such as `Rust`.

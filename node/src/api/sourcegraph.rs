@@ -71,7 +71,6 @@ pub struct FoundChunk {
     ranges: Vec<FoundRange>,
 }
 
-/// A line with matches.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FoundLine {
@@ -278,9 +277,8 @@ pub fn lines_of(chunk: &Chunk) -> Vec<FoundLine> {
 pub struct Progress {
     /// Whether this is the final progress event.
     pub done: bool,
-    /// Repositories with results.
+    /// Number of repositories with results.
     pub repositories_count: u64,
-    /// Matches found.
     pub match_count: u64,
     /// Milliseconds since the search started.
     pub duration_ms: u64,

@@ -84,7 +84,6 @@ pub struct ZoektResult {
     alerts: Vec<Alert>,
 }
 
-/// A file with matches.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektFile {
@@ -110,7 +109,6 @@ pub struct ZoektFile {
     repository_id: u32,
 }
 
-/// A line with matches.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektLine {
@@ -180,7 +178,6 @@ pub struct ZoektLocation {
     column: u64,
 }
 
-/// Bytes that are written in base64.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Base64(Vec<u8>);
 

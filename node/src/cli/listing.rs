@@ -188,7 +188,6 @@ impl TruncatedFiles {
     }
 }
 
-/// Formats a count for a person.
 pub fn total(count: Count) -> String {
     match count.relation {
         Relation::Eq => format!("{}", count.value),

@@ -452,7 +452,6 @@ pub fn facets(out: &mut impl Write, facets: &Facets) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes the query plan and statistics.
 pub fn explain(out: &mut impl Write, explain: &Explain) -> io::Result<()> {
     let block = |text: &str| printable_lines(text).join("\n  ");
     writeln!(out, "query:\n  {}", block(&explain.tree))?;

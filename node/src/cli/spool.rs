@@ -35,7 +35,6 @@ impl SpooledAnswer {
         Ok(Self { body, rest, results })
     }
 
-    /// Calls a function with each result.
     pub fn each<T: DeserializeOwned>(
         &mut self,
         take: impl FnMut(T) -> Result<(), CommandError>,

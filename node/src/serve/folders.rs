@@ -27,7 +27,7 @@ const LOCK_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, thiserror::Error)]
 pub enum FolderError {
-    /// The folder has no mark, and contains files of another program.
+    /// The folder has no marker file, and contains files of another program.
     #[error(
         "{path} belongs to something else: it has {found}; choose another with {setting}, or create an empty file \
          {mark} if this server is to use it as well"
@@ -62,7 +62,7 @@ pub enum FolderError {
 struct Owner {
     /// Identity of the server, the same in all of its folders.
     server: Uuid,
-    /// Path of its data folder, for error messages.
+    /// Path of the server's data folder, for error messages.
     data: String,
 }
 
@@ -94,7 +94,7 @@ pub struct FolderLocks {
 }
 
 impl FolderLocks {
-    /// Locks the folders of a server, and marks those that have no mark yet.
+    /// Locks the folders of a server, and marks those that have no marker file yet.
     pub async fn take(config: &Config) -> Result<Self, FolderError> {
         let base_path = config.base_path.clone();
         let setting = if base_path.starts_with(&config.data) { "--data" } else { "`base_path`" };
@@ -113,7 +113,7 @@ impl FolderLocks {
             .await
     }
 
-    /// Returns the identity of the server, which is stored in the marks of its folders.
+    /// Returns the identity of the server, which is stored in the marker files of its folders.
     pub fn server(&self) -> Uuid {
         self.server
     }
@@ -232,7 +232,7 @@ impl Folder {
         Ok((metadata.dev(), metadata.ino()))
     }
 
-    /// Fails if the folder has no mark and contains files of another program.
+    /// Fails if the folder has no marker file and contains files of another program.
     fn check(&self, data: &Path) -> Result<(), FolderError> {
         let mark = self.path.join(MARK);
         if mark.try_exists().map_err(self.io())? {
@@ -245,7 +245,7 @@ impl Folder {
         }
     }
 
-    /// Locks the folder's mark, and reads or creates it.
+    /// Locks the folder's marker file, and reads or creates it.
     fn take(&self, data: &Path, ours: Option<&Owner>) -> Result<(File, Owner), FolderError> {
         let mark = self.path.join(MARK);
         let mut options = OpenOptions::new();
@@ -253,7 +253,7 @@ impl Folder {
         let mut file = options.open(&mark).map_err(self.io())?;
         let is_locked = lock(|| file.try_lock(), &mark);
         let mut text = String::new();
-        // A mark that a crash has truncated counts as empty.
+        // A marker file that a crash has truncated counts as empty.
         let found = file.read_to_string(&mut text).ok();
         let found = found.and_then(|_| serde_json::from_str::<Owner>(&text).ok());
         let (path, setting) = (self.path.clone(), self.setting);
@@ -335,7 +335,7 @@ fn lock(attempt: impl Fn() -> Result<(), TryLockError>, path: &Path) -> bool {
             }
             Err(TryLockError::WouldBlock) => return false,
             Err(TryLockError::Error(error)) => {
-                // Some network file systems have no locks. The mark still protects the folder.
+                // Some network file systems have no locks. The marker file still protects the folder.
                 tracing::warn!(%error, path = %path.display(), "cannot lock the folder");
                 return true;
             }

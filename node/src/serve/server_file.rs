@@ -17,7 +17,7 @@ pub struct ServerFacts {
     /// Address for probes and metrics, if they have a separate listener.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operations: Option<String>,
-    /// Address for calls of other nodes, in a cluster.
+    /// gRPC address for other nodes; only in a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grpc: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -21,7 +21,6 @@ const AS_LIST: i64 = 0;
 /// The value of `Field` that asks for a map.
 const AS_MAP: i64 = 2;
 
-/// A request to list repositories.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct ZoektListRequest {
@@ -52,7 +51,6 @@ impl ZoektListOptions {
     }
 }
 
-/// The response of `/api/list`.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektListReply {
@@ -71,7 +69,6 @@ pub struct ZoektList {
     stats: ZoektRepoStats,
 }
 
-/// A repository in a list.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektListed {
@@ -80,7 +77,7 @@ pub struct ZoektListed {
     stats: ZoektRepoStats,
 }
 
-/// A repository in a map.
+/// The short form of a repository, used in `ReposMap`.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct ZoektMinimal {

@@ -48,7 +48,6 @@ pub struct ZoektOptions {
     /// Maximum number of matches; 0 for all matches of the returned documents.
     #[serde(alias = "maxmatchdisplaycount")]
     pub max_match_display_count: i64,
-    /// Lines of context.
     #[serde(alias = "numcontextlines")]
     pub num_context_lines: i64,
     /// Return matches in chunks instead of line by line.
