@@ -92,7 +92,7 @@ fn found(body: &Value) -> Answer {
         let content: String =
             list(&result["chunks"]).iter().map(|chunk| text(&chunk["content"])).collect();
         let (id, files) = files.entry(text(&result["repository"])).or_default();
-        // If the results have different commit ids, combine them into one that no commit has.
+        // Different commit ids are concatenated, which gives an id that the checks reject.
         let commit = text(&result["commit"]);
         if *id != commit {
             id.push_str(&commit);

@@ -25,7 +25,7 @@ pub(crate) fn request_final_state(testbed: &Testbed, remotes: &[Remote], gone: &
         ask_next(Call::Show(name.clone()));
     }
     for remote in remotes {
-        // Promised commits must be indexed without another request.
+        // Commits whose sync was acknowledged must be indexed without another request.
         loop {
             let shown = ask_next(Call::Show(remote.name.clone()));
             let is_done = match &shown {

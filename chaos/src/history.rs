@@ -31,7 +31,7 @@ pub(crate) enum Entry {
     Fault(FaultRecord),
     /// A node's new view of the shard map or of the leader.
     View(View),
-    /// A node that ended unexpectedly.
+    /// A node process that exited unexpectedly.
     Ended(Ended),
     /// A problem that the chaos runner noticed during the run.
     Wrong(Wrong),
@@ -85,7 +85,7 @@ impl Call {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Answer {
-    /// The request was carried out, or will be.
+    /// The node has carried out the request, or has queued it.
     Accepted,
     Shown {
         state: String,
@@ -125,7 +125,7 @@ pub(crate) enum FoundFiles {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Push {
     pub(crate) repository: String,
-    /// Counts from 1.
+    /// The commit's number within its repository, starting at 1.
     pub(crate) number: u32,
     pub(crate) id: String,
     pub(crate) span: Span,
@@ -134,7 +134,7 @@ pub(crate) struct Push {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct FaultRecord {
-    /// Counts from 1.
+    /// The fault's number within the run, starting at 1.
     pub(crate) number: u32,
     /// The kind of fault, as in `--only`.
     pub(crate) fault: String,

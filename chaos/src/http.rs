@@ -37,11 +37,12 @@ impl Request {
         Self { body: Some(body.to_string()), ..self }
     }
 
-    /// Sends the request from a host to the node on it.
+    /// Sends the request from within a host's network namespace to the node that runs there.
     pub(crate) fn send(&self, host: &Host, within: Duration) -> Result<Reply> {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, PORT));
         let request = self.clone();
-        // A new thread inherits the host of the thread that starts it. The host's own thread stays free for other work.
+        // A new thread inherits the network namespace of the thread that starts it. The host's own thread stays free
+        // for other work.
         let ask = move || request.send_request(address, within);
         let asked = host.run(move || Builder::new().name("request".to_owned()).spawn(ask))??;
         asked.join().map_err(|_| anyhow!("a client panicked"))?
@@ -54,7 +55,7 @@ impl Request {
             .http_status_as_error(false)
             .proxy(None)
             .build();
-        // A new agent has no old connection that the node may have closed.
+        // Use a new agent, so that no pooled connection is reused that the node may have closed.
         let agent = ureq::Agent::from(config);
         let request = ureq::http::Request::builder()
             .method(self.method)
@@ -130,7 +131,7 @@ mod tests {
         }
         let request = Request::new("GET", "/");
         for text in [whole, chunked.as_slice()] {
-            // The final line break is not needed.
+            // Every truncated response is an error, unless only the final line break is missing.
             for end in 0..text.len() - 2 {
                 assert!(answered(&request, &text[..end]).is_err(), "{end}");
             }

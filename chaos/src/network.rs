@@ -81,7 +81,7 @@ impl Host {
     }
 
     /// Runs a function on this host. Processes and sockets that it creates stay on the host. The thread lives as long
-    /// as the host, because its processes may end with it.
+    /// as the host, because the kernel may kill its child processes when it ends.
     pub(crate) fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,

@@ -121,7 +121,7 @@ impl Node {
         kill(Pid::from_raw(pid), signal).with_context(|| format!("{signal} to {}", self.name))
     }
 
-    /// Kills the node, and waits for its end.
+    /// Kills the node, and waits until its process has exited.
     pub(crate) fn kill(&self) -> Result<()> {
         self.signal(Signal::SIGKILL)?;
         let mut child = self.child.lock();

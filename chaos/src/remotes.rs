@@ -12,7 +12,7 @@ use crate::history::{Entry, FoundFiles, History, Push, Span};
 
 /// Text that clients search for. Only the files of [`files_of`] contain it.
 pub(crate) const MARK: &str = "chaosmark";
-/// Number of files that appear and disappear in turn, one with each commit.
+/// Number of file names that commits rotate through: each commit adds one of these files and deletes another.
 const TURNS: u32 = 3;
 /// Lines of random text that give a repository a realistic size.
 const BALLAST_LINES: u64 = 1500;
@@ -22,7 +22,7 @@ const LARGE_OF: u64 = 12;
 pub(crate) const PART_BYTES: u64 = 75_000;
 
 pub(crate) struct Remote {
-    /// The name, `chaos/<name>`.
+    /// The repository's name, of the form `chaos/<name>`.
     pub(crate) name: String,
     folder: PathBuf,
     /// Number of the newest commit.

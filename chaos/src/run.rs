@@ -23,8 +23,8 @@ const SEARCHERS: usize = 3;
 const WRITERS: usize = 2;
 /// Time limit for the cluster to settle after a fault has been undone.
 const BOUND: Duration = Duration::from_secs(90);
-/// Maximum age of a complete answer from a copy. A copy reports after ten seconds that it is behind; the rest allows
-/// for differences in when clocks are read.
+/// Maximum age in microseconds of a complete answer from a copy. A copy reports after ten seconds that it is behind;
+/// the other two seconds allow for delays in measuring.
 const STALENESS_OF_COPIES: u64 = 12_000_000;
 /// Environment variables that are passed on to the nodes.
 const PASSED_ON: [&str; 8] = [
@@ -97,7 +97,7 @@ fn plan(options: &Options, folder: &Path) -> Result<Plan> {
     })
 }
 
-/// Runs the clients and faults, and then the final requests of the judge.
+/// Runs the clients and faults, and then sends the final requests.
 fn work(testbed: &Arc<Testbed>, options: &Options, folder: &Path) -> Result<()> {
     let remotes: PathBuf = folder.join("remotes");
     let left = std::thread::scope(|scope| {
@@ -117,7 +117,7 @@ fn work(testbed: &Arc<Testbed>, options: &Options, folder: &Path) -> Result<()> 
                 scope.spawn(move || Writer::new(&client, random, remotes).work(testbed))
             })
             .collect();
-        // The faults run in a thread too, so that the others are still stopped if it panics.
+        // Faults are injected in their own thread, so that the clients are still stopped after a panic.
         let broken = scope.spawn(|| inject_faults(testbed, options)).join();
         testbed.is_over.store(true, Ordering::Release);
         let mut all = WriterState::default();

@@ -1,4 +1,4 @@
-//! Controls the database and the object store. The caller of this program restarts them whenever they end, as a
+//! Controls the database and the object store. The caller of this program restarts them whenever they exit, as a
 //! platform would.
 
 use std::fs;

@@ -25,7 +25,7 @@ pub(crate) struct Counts {
     pub(crate) done: usize,
     /// Calls with an answer that reported missing results.
     pub(crate) incomplete: usize,
-    /// Calls with another error.
+    /// Calls that were answered with an error other than missing results.
     pub(crate) refused: usize,
     pub(crate) failed: usize,
 }

@@ -27,7 +27,7 @@ pub(crate) struct Plan {
     pub(crate) nodes: u8,
     /// Number of nodes that hold each shard.
     pub(crate) replicas: u32,
-    /// Environment variables for the nodes that name the servers.
+    /// Environment variables that tell the nodes how to reach the database and the object store.
     pub(crate) servers: Vec<(String, String)>,
 }
 
@@ -112,7 +112,7 @@ impl Testbed {
     }
 }
 
-/// Describes why the cluster is not settled yet from one node's view, if it is not.
+/// Returns why the cluster is not settled according to one node's status; `None` if it is settled.
 fn unsettled(status: &Value, nodes: usize) -> Option<String> {
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let unhealthy = list(&status["unhealthyShards"]);

@@ -1,5 +1,5 @@
-//! Former public names. Each module here is re-exported by the module of the same name, so the former paths still
-//! resolve.
+//! Aliases for renamed public items. Each module here is re-exported by the module of the same name, so the former
+//! paths still resolve.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

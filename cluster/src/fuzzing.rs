@@ -1,7 +1,7 @@
 //! The entry point of the fuzz target for network input. Compiled for fuzzing and for tests only.
 //!
-//! Even a node with the cluster's key may run another version or have a bug. Bytes that are no message must give an
-//! error, never a panic, and a decoded message must survive encoding.
+//! Even a node with the cluster's key may run another version or have a bug. Invalid bytes must give an error, never a
+//! panic, and a decoded message must be unchanged by a round trip.
 
 #![allow(clippy::expect_used)]
 

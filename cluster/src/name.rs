@@ -1,11 +1,9 @@
-//! Names of nodes and shards, and the epochs of shards.
-
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// The limit of a DNS name (RFC 1035, 2.3.4).
+/// Maximum length of a DNS name (RFC 1035, 2.3.4).
 pub const MAX_NODE_NAME_BYTES: usize = 253;
 
 /// The stable name of a node: `SHARD_ID`, or a pod's name. It survives restarts, unlike the node's generation.

@@ -19,7 +19,7 @@ use crate::shard_map::ShardMap;
 use crate::supervisor::view::PeersView;
 use crate::supervisor::{MembershipApi, PeerApi, PeerFailure};
 
-/// Maximum number of nodes that one refresh asks.
+/// Maximum number of nodes that one call of [`Router::refresh`] asks for a newer map.
 const MAX_NODES_ASKED: usize = 4;
 /// Time limit for pulling the map from one node.
 const PULL_DEADLINE: Duration = Duration::from_secs(1);
@@ -57,7 +57,6 @@ pub enum Unavailable {
 /// The nodes to ask in a search of all shards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SearchPlan {
-    /// Version of the map that the plan was made from.
     pub map_version: u64,
     /// Each node with the shards to search there, sorted by name. A replica is searched in place of an owner that is
     /// down or suspected.
@@ -97,7 +96,7 @@ struct CachedPlan {
 }
 
 impl Router {
-    /// Returns a router whose map has this many shards and no owners.
+    /// Returns a router with an initial map of this many unassigned shards.
     pub fn new(
         me: NodeName,
         cluster: Uuid,
@@ -129,13 +128,12 @@ impl Router {
         ShardId(u32::try_from(hash % shards).unwrap_or(0))
     }
 
-    /// Records that the supervisor has just looked for a newer map.
     pub(crate) fn note_map_checked(&self) {
         *self.map_checked_at.lock() = Instant::now();
     }
 
-    /// Returns the time since the supervisor last looked for a newer map: fractions of a second, unless the process was
-    /// paused, is overloaded or runs no supervisor. The map may be out of date then.
+    /// Returns the time since the supervisor last checked for a newer map. This is normally under a second. If it is
+    /// longer, the process was paused, is overloaded or runs no supervisor, and the map may be out of date.
     pub fn time_since_map_check(&self) -> Duration {
         self.map_checked_at.lock().elapsed()
     }
@@ -174,7 +172,7 @@ impl Router {
         (targets, entry.epoch)
     }
 
-    /// Returns the newest map version that any reachable node shows.
+    /// Returns the newest map version that any reachable node reports in its gossip.
     pub fn newest_gossiped_version(&self) -> u64 {
         let view = self.membership.peers();
         let present = view.values().filter(|peer| !peer.gone());
@@ -244,8 +242,8 @@ impl Router {
         }
     }
 
-    /// Pulls a map of at least this version, for example after a node refused an epoch. Nodes that show the newest map
-    /// are asked first. An older map than wanted is still used if it is newer than the current one.
+    /// Pulls a map of at least this version, for example after a node refused an epoch. Nodes that report the newest
+    /// map are asked first. A map below that version is still adopted if it is newer than the current map.
     pub async fn refresh(
         &self,
         at_least: u64,

@@ -68,7 +68,7 @@ pub struct Member {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Assignment {
     pub shard: ShardId,
-    /// The shard's epoch when this was decided.
+    /// The shard's epoch when the assignment was decided. The assignment is refused if the epoch has changed since.
     pub seen: Epoch,
     pub owner: NodeName,
     /// The order does not matter.
@@ -88,11 +88,11 @@ pub enum Command {
     Leave { node: NodeName },
     /// Removes a member that owns nothing.
     Remove { node: NodeName },
-    /// Sets the holders of shards. Each assignment is accepted or refused separately.
+    /// Sets the owners and replicas of shards. Each assignment is accepted or refused separately.
     Assign { assignments: Vec<Assignment> },
     BeginMove {
         shard: ShardId,
-        /// The shard's epoch when this was decided.
+        /// The shard's epoch when the move was decided.
         seen: Epoch,
         to: NodeName,
     },
@@ -102,7 +102,7 @@ pub enum Command {
         /// The epoch under which the copy was made.
         seen: Epoch,
     },
-    /// Makes the next owner the owner. The former one then releases the shard.
+    /// Completes a move: the next owner becomes the owner, and the former owner then releases the shard.
     EndMove {
         shard: ShardId,
         /// The epoch under which the copy was made.
@@ -123,7 +123,6 @@ pub enum Refusal {
     UnknownShard(ShardId),
     #[error("{0} is not a member of the cluster")]
     UnknownNode(NodeName),
-    /// The shard's owner has changed since the command was decided.
     #[error(
         "shard {shard} is at epoch {now}, not {seen}: its owner has changed; reload the shard map"
     )]
@@ -158,7 +157,6 @@ impl ShardMap {
         Self { cluster, version: 0, shards, members: BTreeMap::new() }
     }
 
-    /// Returns the cluster's id, which never changes.
     pub fn cluster(&self) -> Uuid {
         self.cluster
     }
@@ -168,7 +166,7 @@ impl ShardMap {
         self.version
     }
 
-    /// Returns how often the Raft group had been recreated before this version.
+    /// Returns how many times the Raft group had been recreated when this map was written.
     pub fn incarnation(&self) -> u32 {
         u32::try_from(self.version >> CHANGE_BITS).unwrap_or(u32::MAX)
     }
@@ -232,7 +230,8 @@ impl ShardMap {
         }
     }
 
-    /// Describes the first broken invariant, if any. Only a bug or a foreign map can break one.
+    /// Describes the first broken invariant, if any. Only a bug or a map from outside this process can break an
+    /// invariant.
     pub fn broken_invariant(&self) -> Option<String> {
         for (number, shard) in self.shards.iter().enumerate() {
             let holders: Vec<&NodeName> = shard.owner.iter().chain(&shard.replicas).collect();

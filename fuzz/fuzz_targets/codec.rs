@@ -1,4 +1,4 @@
-//! Encoded data decodes to the original, and decoding arbitrary bytes does not panic.
+//! Checks that encoded data decodes to the original, and that decoding arbitrary bytes does not panic.
 #![no_main]
 
 use aeterna_index::fuzzing;

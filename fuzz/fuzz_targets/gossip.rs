@@ -19,7 +19,7 @@ fn keys() -> ClusterKeys {
     ClusterKeys { current, other: None }
 }
 
-/// Checks that a packet opens only if it was sealed and is unchanged, and only once.
+/// Checks that only an unmodified sealed packet can be opened, and only once.
 fn packets(message: &[u8], hostile: &[u8], flips: &[(u16, u8)]) {
     let now = NOW.as_millis() as u64;
     let mut sealer = Sealer::new(&keys().current, Uuid::nil()).expect("there is randomness");

@@ -1,4 +1,4 @@
-//! A plan never excludes a text that the pattern matches.
+//! Checks that the trigram plan of a pattern never excludes a text that the pattern matches.
 #![no_main]
 
 use std::collections::HashSet;

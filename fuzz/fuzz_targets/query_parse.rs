@@ -1,4 +1,4 @@
-//! Any text parses to a query or an error, with positions inside the text. Every query can be
+//! Checks that any text parses to a query or to an error with positions inside the text, and that every query can be
 //! planned.
 #![no_main]
 

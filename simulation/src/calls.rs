@@ -88,7 +88,7 @@ type Waiting = BTreeMap<u64, oneshot::Sender<Result<Bytes, String>>>;
 pub struct Calls {
     me: usize,
     link: Arc<Link>,
-    /// The number of the next call, and the senders for the answers to earlier ones.
+    /// The number of the next call, and the reply channels of the calls that await an answer.
     waiting: Mutex<(u64, Waiting)>,
 }
 

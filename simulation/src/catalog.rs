@@ -21,7 +21,7 @@ pub type Document = u64;
 pub struct Rows {
     pub added: BTreeSet<Document>,
     pub indexed: BTreeSet<Document>,
-    /// Documents that have to be indexed, for the first time or again.
+    /// Documents that are waiting to be indexed or reindexed.
     pub planned: BTreeSet<Document>,
 }
 
@@ -111,7 +111,7 @@ impl Catalog {
         self.call(move |tables| Ok(tables.shards.get(&shard).cloned().unwrap_or_default())).await
     }
 
-    /// Adds a document and plans to index it. Has no effect if the document already exists.
+    /// Adds a document and queues it for indexing. Has no effect if the document already exists.
     pub async fn add(&self, fence: Fence, document: Document) -> Result<(), CatalogError> {
         self.call(move |tables| {
             tables.check(fence)?;

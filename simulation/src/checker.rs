@@ -34,16 +34,16 @@ struct History {
     maps: BTreeMap<u64, Arc<ShardMap>>,
     owners: BTreeMap<(u32, u64), NodeName>,
     servers: BTreeMap<(u32, u64), usize>,
-    /// The terms and disks of all leaders. A term may have several, one after another, since the greater disk id wins
-    /// (openraft's `leader_id::adv`).
+    /// The term and Raft id of each leader seen. A term may have several leaders in turn, since the greater Raft id
+    /// wins (openraft's `leader_id::adv`).
     leaders: BTreeSet<(u64, u64)>,
-    /// The term and disk of the leader that created each applied log entry, by incarnation of the group and index.
+    /// The term and Raft id of the leader that created each applied log entry, by incarnation of the group and index.
     applied: BTreeMap<(u32, u64), (u64, u64)>,
     indexed: BTreeMap<u32, Vec<IndexedDocument>>,
     /// The last fence of each shard: its epoch and time.
     fences: BTreeMap<u32, (u64, Moment)>,
     uploads: BTreeMap<u32, BTreeMap<u64, BTreeSet<Document>>>,
-    /// Each set of documents of a shard for which an upload has begun.
+    /// For each shard, the documents of every upload that has begun.
     contents: BTreeMap<u32, BTreeSet<BTreeSet<Document>>>,
     acknowledged: BTreeMap<u32, BTreeSet<Document>>,
 }
@@ -94,7 +94,8 @@ impl Checker {
         }
     }
 
-    /// Records that a node has applied a log entry, which a disk created in a term.
+    /// Records that a node has applied a log entry. `made` is the term and Raft id of the leader that created the
+    /// entry.
     pub fn observe_applied(&self, node: &str, (group, index): (u32, u64), made: (u64, u64)) {
         let mut state = self.0.lock();
         let known = *state.applied.entry((group, index)).or_insert(made);
@@ -150,8 +151,8 @@ impl Checker {
         uploads.flat_map(|(_, documents)| documents).copied().collect()
     }
 
-    /// Checks a changed copy of a shard. It must be exactly one of the uploads, and keep all documents that it had
-    /// before and that count as uploaded. Uploads of a former owner after the change do not count.
+    /// Checks a copy of a shard after an update. Its documents must equal those of one upload, and no uploaded document
+    /// of `before` may be missing. Uploads that a former owner finishes after the update do not count.
     pub fn check_copy(
         &self,
         (node, shard): (usize, u32),
@@ -174,7 +175,7 @@ impl Checker {
     }
 
     /// Checks a copy that a node considers up to date. It must have all documents that were uploaded before the node
-    /// looked.
+    /// checked cold storage.
     pub fn check_current_copy(
         &self,
         (node, shard): (usize, u32),
@@ -224,7 +225,7 @@ impl Checker {
     }
 
     /// Checks an answer that claims to be complete. It must have all documents that were indexed before the request,
-    /// except those of later owners than the one that answered. A copy answers for all owners.
+    /// except those indexed under a later epoch than the answer's. An answer from a copy must cover all epochs.
     pub fn check_complete_answer(
         &self,
         fence: Fence,

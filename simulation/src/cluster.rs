@@ -56,7 +56,7 @@ pub fn take_panic() -> Option<String> {
     PANIC.take()
 }
 
-/// A node's machine, and the state of the node that survives its crashes.
+/// A node's machine, and the state that survives the node's crashes.
 pub struct NodeSlot {
     pub machine: Machine,
     /// The running node, once it takes part in the cluster.
@@ -67,7 +67,7 @@ pub struct NodeSlot {
     /// The incarnation of the Raft group on the node's disk.
     group: u32,
     pub term: u64,
-    /// The last seen maps of the router and of the log.
+    /// The shard maps last seen in the node's router and in its Raft log.
     maps: Option<[Arc<ShardMap>; 2]>,
 }
 
@@ -94,7 +94,7 @@ fn folder() -> anyhow::Result<TempDir> {
         builder.prefix("aeterna-simulation-");
         builder
     };
-    // The files need not survive this process, so memory is preferred.
+    // The files need not survive this process, so a RAM disk is preferred.
     let made = builder().tempdir_in("/dev/shm").or_else(|_| builder().tempdir());
     made.context("cannot make a folder for simulated disks")
 }
@@ -109,7 +109,7 @@ impl Cluster {
         let size = Size {
             nodes: usize::try_from(rng.between(3, 5))?,
             shards: u32::try_from(rng.between(2, 6))?,
-            // Copies slow a cluster down, so clusters without copies are needed as well to find all faults.
+            // Replicas slow a cluster down, which hides some bugs, so most clusters have none.
             copies: if rng.permille(333) { 2 } else { 1 },
         };
         let folder = folder()?;

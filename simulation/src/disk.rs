@@ -63,8 +63,8 @@ impl fmt::Debug for Disk {
 }
 
 impl Disk {
-    /// Simulates a loss of power, and returns the disk as it is found afterwards. It has some of the unsynced writes,
-    /// and only parts of some of these.
+    /// Simulates a loss of power, and returns the disk as it is found afterwards. Each unsynced write is lost, torn or
+    /// kept.
     pub fn crash(&self, rng: &mut Random) -> Self {
         let mut image = self.0.lock();
         image.dead = true;

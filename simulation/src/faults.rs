@@ -52,7 +52,7 @@ pub const BAD_STORE: LinkQuality = LinkQuality {
     delay: Duration::from_secs(6),
 };
 
-/// The database during [`Fault::BadDatabase`]. Requests are not delayed further: they arrive in time or never.
+/// The link to the database during [`Fault::BadDatabase`]. Requests arrive either in time or never.
 pub const BAD_DATABASE: LinkQuality = LinkQuality {
     latency: Duration::from_millis(150),
     refused: 60,
@@ -110,7 +110,7 @@ pub struct Plan {
 
 impl Plan {
     pub fn new(rng: &mut Random, nodes: usize) -> Self {
-        // Each seed prefers some kinds of faults, because certain combinations find more than all kinds at once.
+        // Each seed favours a few kinds of faults, because that finds more bugs than an even mix of all kinds.
         let weights = KINDS.map(|kind| {
             let weight = match rng.below(4) {
                 0 => 0,

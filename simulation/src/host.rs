@@ -58,7 +58,7 @@ pub struct Host {
 pub struct ReadResult {
     pub documents: BTreeSet<Document>,
     pub is_complete: bool,
-    /// The epoch under which the shard is served; `None` for a copy, which can answer for any owner.
+    /// The epoch under which the shard is served; `None` if a copy answered.
     pub epoch: Option<u64>,
 }
 
@@ -151,14 +151,14 @@ impl ShardBackend for Indexes {
             let index = self.read(shard)?;
             self.with(shard, |open| open.index = index);
         }
-        // The owner may now write more than was uploaded.
+        // The owner may write from here on, so the index can differ from every upload.
         self.with(shard, |open| open.is_upload = false);
         Ok(())
     }
 
     async fn replace(&self, shard: u32, exchange: Exchange) -> Result<(), ManagerError> {
         let was_upload = self.with(shard, |open| open.is_upload);
-        // A copy that is not known to be an upload may be ahead of all uploads.
+        // An index that did not come from an upload may have documents that were never uploaded, and may lose them.
         let before = if was_upload { self.documents(shard) } else { BTreeSet::new() };
         exchange()?;
         let index = self.read(shard)?;
@@ -188,7 +188,7 @@ impl ShardBackend for Indexes {
         drop(self.writing(shard).lock().await);
     }
 
-    /// Plans to reindex the documents that the catalog lists but the index has lost.
+    /// Queues for reindexing the documents that the catalog lists but the index has lost.
     async fn reconcile(&self, fence: Fence, _: Vec<String>) -> Result<(), ManagerError> {
         let documents = self.documents(fence.shard);
         let due = self.with(fence.shard, |open| open.due.clone());
@@ -204,7 +204,7 @@ impl ShardBackend for Indexes {
     }
 
     async fn show_copy(&self, _: &ShardHandle) -> Result<(), ManagerError> {
-        // Each search asks the catalog itself.
+        // Nothing to do: each simulated search reads the catalog itself.
         Ok(())
     }
 
@@ -356,7 +356,7 @@ impl Host {
                     self.shards.fail(shard, &manager_error(fence, CatalogError::Fenced));
                     return;
                 }
-                // The document stays planned.
+                // The document stays queued, and is retried later.
                 Err(CatalogError::Unavailable) => return,
             }
         }

@@ -68,7 +68,7 @@ pub enum MachineState {
 }
 
 pub struct Machine {
-    /// Number of starts.
+    /// Number of times that the node has been started.
     pub generation: u64,
     pub state: MachineState,
     pub link: Arc<Link>,

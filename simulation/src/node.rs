@@ -39,7 +39,7 @@ pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(4);
 const INDEX_INTERVAL: Duration = Duration::from_millis(300);
 const FORWARD_DEADLINE: Duration = Duration::from_secs(3);
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
-/// Delay between attempts at steps without which a node cannot start.
+/// Delay between attempts at the steps of a node's start.
 const RETRY: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug)]
@@ -370,7 +370,7 @@ impl Node {
         for holder in holders {
             match self.ask(&holder, ShardRequest { epoch: Some(epoch.0), ..asked }).await {
                 Ok(answered) => return Ok(answered),
-                // The first holder should have had the shard, so its error is the most useful.
+                // Keep the first error: the first holder should have had the shard.
                 Err(error) => _ = why.get_or_insert(error),
             }
         }

@@ -391,8 +391,8 @@ fn healthy_voters(cluster: &Cluster) -> Option<(usize, (usize, usize))> {
     };
     let leaders = statuses.iter().filter(|(_, status)| is_confirmed(status));
     let (leader, status) = leaders.max_by_key(|(_, status)| status.term)?;
-    // The leader already uses the newest change of the voters, which the others may not have yet. Without it, they
-    // would use the voters from before.
+    // Only voters that have the leader's newest membership count. The others would still use the previous set of
+    // voters.
     let voters = statuses.iter().filter(|(_, one)| {
         status.voters.contains_key(&one.raft_id) && one.voters == status.voters && !one.changing
     });

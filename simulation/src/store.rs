@@ -54,7 +54,7 @@ impl fmt::Display for Store {
     }
 }
 
-/// Completes an operation at once, since objects in memory never have to be waited for.
+/// Polls a future once. That is enough for the in-memory store, whose operations never wait.
 fn now<T>(work: impl Future<Output = T>) -> Option<T> {
     work.now_or_never()
 }
@@ -76,7 +76,7 @@ impl ObjectStore for Store {
         _location: &Path,
         _options: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
-        // Files of the simulation are smaller than a part.
+        // The simulation's files are too small for multipart uploads.
         let source = "the simulated store takes whole objects only".into();
         Err(Error::NotSupported { source })
     }

@@ -11,7 +11,8 @@ const PORTS: Range<u16> = 20_000..32_000;
 /// Distance between the first ports that two processes try.
 const PORTS_PER_PROCESS: u32 = 128;
 
-/// Returns a loopback address at which nothing listens. The system does not give its port to other sockets.
+/// Returns a loopback address at which nothing listens. The port is outside the ephemeral range, so the system does not
+/// assign it to another socket.
 pub fn free_address() -> io::Result<SocketAddr> {
     let [port] = free_ports()?;
     Ok((Ipv4Addr::LOCALHOST, port).into())

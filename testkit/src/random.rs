@@ -77,7 +77,7 @@ impl Random {
         items[self.index(items.len())]
     }
 
-    /// Selects an item by [`Self::scaled_index`].
+    /// Selects an item by [`Self::scaled_index`]; `None` if `items` is empty.
     pub fn choose<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
         items.get(self.scaled_index(items.len()))
     }

@@ -73,7 +73,7 @@ fn check_existence(
     }
 }
 
-/// Checks that promised commits were indexed before the judge requested it.
+/// Checks that commits whose sync was acknowledged were indexed before the final requests asked for another sync.
 fn check_promised_commits(
     name: &str,
     repository: &Repository,
@@ -90,7 +90,7 @@ fn check_promised_commits(
     }
 }
 
-/// Checks that the judge's last search through each node found exactly the newest commit of each existing repository.
+/// Checks that the final search through each node found exactly the newest commit of each existing repository.
 fn check_final_searches(
     asked: &[&Operation],
     present: &BTreeSet<&str>,

@@ -22,7 +22,7 @@ pub(super) fn check(entries: &[Entry], facts: &Model, rules: Rules, verdict: &mu
     }
 }
 
-/// Checks that no node denies a repository that was added and never removed.
+/// Checks that no node reports a repository as unknown that was added and never removed.
 fn unknown(operation: &Operation, facts: &Model, verdict: &mut Verdict) {
     let Some(name) = operation.call.repository() else { return };
     let Some(repository) = facts.get(name) else { return };

@@ -27,7 +27,7 @@ pub(crate) struct Verdict {
     /// the newer commit as indexed.
     pub(crate) stepped_back: usize,
     pub(crate) maps: usize,
-    /// Number of changes of an owner that were seen.
+    /// Number of ownership changes that were observed.
     pub(crate) epochs: u64,
 }
 

@@ -32,7 +32,7 @@ impl Floor {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Repository {
-    /// Ids of the commits, with the times when they may have appeared.
+    /// Ids of the commits, each with the earliest time at which it may have existed.
     pub(super) commits: Vec<(String, Micros)>,
     /// When adding the repository was first requested.
     pub(super) add_begun: Option<Micros>,
@@ -100,7 +100,7 @@ fn take(operation: &Operation, numbers: &HashMap<&str, u32>, facts: &mut Model) 
                 repository.promise(begun);
             }
         }
-        // The judge's syncs come after the run, so they do not count as promises.
+        // The final syncs are sent after the run, so they do not count as promises to index.
         (Call::Sync(_), Answer::Accepted) if operation.client != JUDGE => repository.promise(begun),
         (Call::Remove(_), answer) => {
             earlier(&mut repository.remove_begun, begun);

@@ -85,8 +85,8 @@ fn check_epochs(maps: &BTreeMap<u64, &Shards>, verdict: &mut Verdict) {
     }
 }
 
-/// Checks that no leader returns within a term. A term may have several leaders in turn, because a candidate with a
-/// greater Raft id can win the same term.
+/// Checks that a replaced leader never leads again in the same term. A term may have several leaders in turn, because a
+/// candidate with a greater Raft id can win the same term.
 fn check_leaders(views: &[&View], verdict: &mut Verdict) {
     let mut terms: BTreeMap<(&str, u32, u64), Vec<&str>> = BTreeMap::new();
     for view in views {

@@ -44,7 +44,8 @@ fn search(client: &str, begun: u64, answer: Answer) -> Entry {
     operation(client, span(begun, begun + 5), call, answer)
 }
 
-/// A repository is added at 10 and gets its second commit at 20, which is reported as indexed at 45.
+/// Returns a history in which a repository is added at time 10 and gets its second commit at 20, which is reported as
+/// indexed at 45.
 fn work() -> Vec<Entry> {
     vec![
         push(1, 5),
@@ -55,7 +56,7 @@ fn work() -> Vec<Entry> {
     ]
 }
 
-/// The judge finds the second commit.
+/// Returns final requests that find the second commit.
 fn end() -> Vec<Entry> {
     let show = operation(JUDGE, span(900, 905), Call::Show(NAME.to_owned()), shown(2));
     vec![show, search(JUDGE, 910, found(true, commit(2)))]
@@ -144,7 +145,7 @@ fn an_unacknowledged_removal_may_or_may_not_apply() {
 fn promised_commits_are_indexed_at_the_end() {
     let ask = |begun, call: Call, answer| operation(JUDGE, span(begun, begun + 1), call, answer);
     let name = || NAME.to_owned();
-    // The commit is indexed only after the judge has requested it.
+    // The commit is indexed only after the final sync request.
     let late = |synced| {
         vec![
             push(1, 5),

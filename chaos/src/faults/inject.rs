@@ -279,7 +279,8 @@ impl Fault<'_> {
         Ok(Injected::new(format!("{} paused for {} ms", node.name, self.hold), &[victim]))
     }
 
-    /// Drops packets from some nodes to the others, from the others to them, or both.
+    /// Partitions the network between `some` nodes and the rest. `out` drops the packets that they send, and `into`
+    /// those that they would receive.
     fn split(&self, some: &[usize], out: bool, into: bool) -> Result<Injected> {
         let nodes = &self.testbed.nodes;
         let others = (0..nodes.len()).filter(|place| !some.contains(place));

@@ -1,5 +1,3 @@
-//! Settings of the Raft group.
-
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -19,7 +17,7 @@ pub struct ConsensusConfig {
     pub folder: PathBuf,
     /// The cluster's id, as claimed in cold storage.
     pub cluster: Uuid,
-    /// Number of shards, as claimed with the id.
+    /// Number of shards, as recorded in the cluster's claim in cold storage.
     pub shards: u32,
     /// How often the group has been recreated after the loss of a majority.
     pub incarnation: u32,
@@ -28,8 +26,8 @@ pub struct ConsensusConfig {
     pub address: String,
     /// Interval of a leader's heartbeats, and time limit for sending entries.
     pub heartbeat: Duration,
-    /// Minimum and maximum of the random time that a node waits for a leader before it becomes a candidate. This time
-    /// starts after the last leader's lease, which is as long as the maximum.
+    /// Minimum and maximum of the random time that a node waits for a leader before it becomes a candidate. The wait
+    /// starts when the last leader's lease expires; a lease lasts as long as the maximum.
     pub election: (Duration, Duration),
     /// Time limit for a proposal, a change of the voters, a confirmation, or a chunk of a snapshot.
     pub rpc_timeout: Duration,

@@ -1,4 +1,4 @@
-//! The voters that have to agree on a change.
+//! The Raft voters whose agreement is needed to commit a change.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,3 @@
-//! Errors of the Raft group.
-
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -30,12 +28,11 @@ pub enum ConsensusError {
          the two another cluster's?"
     )]
     OtherDisk { found: Uuid, wanted: Uuid },
-    /// The message addresses another disk, which had this node's address before.
+    /// The message is for another Raft member, which had this node's address before.
     #[error("a Raft message for node id {asked} reached {mine}")]
     OtherRaftId { asked: RaftId, mine: RaftId },
     #[error("a Raft message of cluster {theirs} reached cluster {ours}")]
     OtherCluster { theirs: Uuid, ours: Uuid },
-    /// The message is from an earlier or later incarnation of the group.
     #[error(
         "a message of the Raft group is of its incarnation {theirs}, and this disk's is {ours}: the \
          group was made anew by `aeterna cluster recover`; a node that is of the group before is to be \
@@ -61,10 +58,7 @@ pub enum ConsensusError {
 #[non_exhaustive]
 pub enum ProposeError {
     #[error("this node does not lead the Raft group; {}", leads(leader))]
-    NotLeader {
-        /// The leader, if this node knows it.
-        leader: Option<RaftNode>,
-    },
+    NotLeader { leader: Option<RaftNode> },
     /// A majority did not answer in time. The command may still be applied, so check the map before proposing it again.
     #[error("the Raft group has not decided after {after:?}: is a majority of its voters alive?")]
     Timeout { after: Duration },

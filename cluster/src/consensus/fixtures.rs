@@ -73,7 +73,7 @@ fn envelope<T>(body: T) -> Envelope<T> {
     Envelope { cluster, incarnation: 0, from: RaftId(1001), to: RaftId(9007199254740991), body }
 }
 
-/// Returns a membership during a change of the voters, with a learner.
+/// Returns a joint membership (old and new voters) that also has a learner.
 fn membership() -> openraft::Membership<RaftId, RaftNode> {
     let ids = |ids: &[u64]| ids.iter().copied().map(RaftId).collect::<BTreeSet<_>>();
     let nodes = [(1001, node(0)), (1002, node(1)), (9007199254740991, node(2))];

@@ -1,5 +1,3 @@
-//! Size limits of the Raft group.
-
 use crate::shard_map::MAX_MAP_BYTES;
 
 /// Size limit of a message between nodes, below gRPC's default limit of 4 MiB.

@@ -23,20 +23,21 @@ impl Members {
         self.voters.iter().any(|voters| voters.contains(&id))
     }
 
-    /// Returns the voters after the current change, if any.
+    /// Returns the target set of voters: the new set during a change, otherwise the current set.
     fn wanted(&self) -> BTreeSet<RaftId> {
         self.voters.last().cloned().unwrap_or_default()
     }
 }
 
 impl Consensus {
-    /// Adds a disk as a learner. For an existing member, updates the node's address.
+    /// Adds a node as a learner. For an existing member, updates the node's address.
     pub async fn add_learner(&self, id: RaftId, node: RaftNode) -> Result<(), ProposeError> {
         let node = BTreeMap::from([(id, node)]);
         let known = self.members().await?.nodes;
         match known.get(&id) {
             Some(known) if *known == node[&id] => Ok(()),
-            // An update is safe: messages name the disk they are for, so no other disk answers at a wrong address.
+            // Updating the address is safe: each message names its receiver's Raft id, so another member at that
+            // address refuses it.
             Some(_) => self.change(ChangeMembers::SetNodes(node), true).await,
             None => self.change(ChangeMembers::AddNodes(node), true).await,
         }
@@ -108,8 +109,8 @@ impl Consensus {
         }
     }
 
-    /// Fails on a leader that the group has removed: openraft lets it lead for another moment, in which it must not
-    /// change the members.
+    /// Returns the current members. Fails on a leader that the group has removed: openraft lets such a node lead
+    /// briefly, but it must not change the members.
     async fn members(&self) -> Result<Members, ProposeError> {
         let found = self.raft.with_raft_state(|state| {
             let membership = state.membership_state.effective().membership();

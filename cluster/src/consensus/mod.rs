@@ -7,7 +7,7 @@
 //!
 //! - Only the node that claimed the cluster calls [`Consensus::initialize`], so there is never a second group.
 //! - A Raft id belongs to one disk and is never used with another.
-//! - A message is accepted only by the disk that it addresses, in the same cluster and incarnation of the group.
+//! - A message is accepted only if its Raft id, cluster and group incarnation match those of the receiver.
 //! - Nothing is acknowledged before it is on disk.
 //! - After a restart, a node never shows an older map than before.
 
@@ -77,12 +77,11 @@ pub struct Consensus {
     removed: watch::Sender<bool>,
     status: watch::Sender<Status>,
     watcher: JoinHandle<()>,
-    /// Whether [`Self::shutdown`] has finished.
     is_stopped: AtomicBool,
 }
 
 impl Consensus {
-    /// Opens the group's file on this disk, and gives a new disk a Raft id.
+    /// Opens this node's Raft file. A new file gets a new Raft id.
     ///
     /// A node that was never in a group waits for a leader to add it. So does a node whose disk belongs to an earlier
     /// incarnation of the group: its file is set aside, and the disk gets another Raft id.
@@ -185,12 +184,12 @@ impl Consensus {
         self.raft_id
     }
 
-    /// Returns how often this disk's group has been recreated.
+    /// Returns how many times this node's Raft group has been recreated.
     pub fn incarnation(&self) -> u32 {
         self.incarnation.load(Ordering::Relaxed)
     }
 
-    /// Returns whether this disk has ever been in a group.
+    /// Returns whether this node's Raft id has ever been a member of a group.
     pub fn has_been_member(&self) -> bool {
         self.has_log() || self.raft.metrics().borrow().current_term > 0
     }
@@ -204,7 +203,8 @@ impl Consensus {
     /// Creates the group with this node as its only voter, and then the map. Only the node that claimed the cluster may
     /// call this; it may do so at each start.
     pub async fn initialize(&self) -> Result<(), ConsensusError> {
-        // An earlier start created the group. Its leader creates the map before the first change.
+        // An earlier run of this node created the group. The leader creates the map before it applies the first
+        // command.
         if self.has_log() {
             return Ok(());
         }
@@ -258,14 +258,14 @@ impl Consensus {
         Status::new(&self.raft.metrics().borrow(), &self.store, removed)
     }
 
-    /// Returns the last log entry that this node has applied: its index, and the term and disk of the leader that
+    /// Returns the last log entry that this node has applied: its index, and the term and Raft id of the leader that
     /// created it. All nodes that have applied an index have applied the same entry there.
     pub fn last_applied(&self) -> Option<(u64, u64, RaftId)> {
         let applied = self.raft.metrics().borrow().last_applied?;
         Some((applied.index, applied.leader_id.term, applied.leader_id.node_id))
     }
 
-    /// Watches [`Self::status`]. Changes to and from [`Role::Waiting`] alone are not reported.
+    /// Watches [`Self::status`]. Entering or leaving [`Role::Waiting`] does not by itself notify the receiver.
     pub fn watch_status(&self) -> watch::Receiver<Status> {
         self.status.subscribe()
     }
@@ -315,7 +315,7 @@ impl Consensus {
 }
 
 impl Drop for Consensus {
-    /// Does in the background what [`Self::shutdown`] does. Otherwise openraft's task would continue to run and vote.
+    /// Shuts the member down in the background. Otherwise openraft's task would continue to run and vote.
     fn drop(&mut self) {
         if self.is_stopped.load(Ordering::Acquire) {
             return;
@@ -346,7 +346,8 @@ impl StatusWatcher {
         let mut removed = self.removed.subscribe();
         loop {
             let is_removed = *removed.borrow_and_update();
-            // The group does not inform a removed member, which would campaign forever.
+            // The group does not inform a removed member, which would start elections forever unless they are disabled
+            // here.
             self.raft.runtime_config().elect(!is_removed);
             let status = Status::new(&metrics.borrow_and_update(), &self.store, is_removed);
             self.status.send_if_modified(|shown| {

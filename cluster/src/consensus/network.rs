@@ -29,7 +29,7 @@ use crate::codec::{self, CodecError};
 /// Carries messages between members of the Raft group.
 #[async_trait]
 pub trait RaftTransport: Send + Sync + 'static {
-    /// Sends a message to a disk of the group and waits for the answer until the deadline. The receiver answers with
+    /// Sends a message to a member of the group and waits for the answer until the deadline. The receiver answers with
     /// [`Consensus::receive`](super::Consensus::receive).
     async fn call(
         &self,
@@ -46,7 +46,7 @@ pub trait RaftTransport: Send + Sync + 'static {
 pub(crate) struct Network {
     pub transport: Arc<dyn RaftTransport>,
     pub cluster: Uuid,
-    /// A disk without a group adopts the incarnation of the group that adds it.
+    /// Shared, because a node that was never in a group adopts the incarnation of the group that adds it.
     pub incarnation: Arc<AtomicU32>,
     pub id: RaftId,
     /// How long to wait after a member did not answer.

@@ -16,9 +16,8 @@ use crate::codec::{self, CodecError};
 impl Consensus {
     /// Answers a message that a [`RaftTransport`](super::RaftTransport) delivered.
     ///
-    /// # Errors
-    /// Messages for another disk or cluster, unreadable messages, and [`ConsensusError::Stopped`]. A refused message
-    /// changes nothing.
+    /// # Errors Messages for another Raft id or cluster, unreadable messages, and [`ConsensusError::Stopped`]. A
+    /// refused message changes nothing.
     pub async fn receive(
         &self,
         kind: &str,
@@ -58,7 +57,8 @@ impl Consensus {
         Ok(envelope)
     }
 
-    /// Checks a message's incarnation of the group. A disk that was never in a group adopts the first one it sees.
+    /// Checks that a message is from this node's incarnation of the group. A node that was never in a group adopts the
+    /// incarnation of the first message.
     async fn check_incarnation(&self, theirs: u32) -> Result<(), ConsensusError> {
         let ours = self.incarnation();
         if theirs == ours {
@@ -108,8 +108,8 @@ impl Consensus {
     }
 
     /// Returns whether this node certainly leads and the candidate is not a member. A leader that was cut off may not
-    /// have heard of members that a newer leader added, so a majority must have confirmed it within the minimum
-    /// election time.
+    /// have heard of members that a newer leader added, so a majority must have confirmed this node's leadership within
+    /// the minimum election time.
     fn is_certainly_not_member(&self, candidate: RaftId) -> bool {
         let status = self.status();
         let confirmed = status

@@ -23,7 +23,6 @@ pub struct RaftDisk {
     store: Store,
 }
 
-/// The contents of a Raft file.
 #[derive(Clone, Debug)]
 pub struct DiskContents {
     pub raft_id: RaftId,
@@ -85,8 +84,8 @@ impl RaftDisk {
         }))
     }
 
-    /// Recreates the group with this disk as its only voter and with this map. The old file is kept under another name.
-    /// After a crash, the disk has either the old group or the new one.
+    /// Recreates the group with this map and with this node as its only voter. The old Raft file is kept under another
+    /// name. After a crash, the disk has either the old group or the new one.
     pub async fn recreate(
         self,
         node: RaftNode,

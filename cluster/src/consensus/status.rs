@@ -1,5 +1,3 @@
-//! The status of the Raft group, as seen by one node.
-
 use std::collections::BTreeMap;
 
 use openraft::ServerState;
@@ -9,7 +7,6 @@ use super::electorate::Electorate;
 use super::store::Store;
 use super::types::{Metrics, RaftId, RaftNode};
 
-/// A node's role in the Raft group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
@@ -17,9 +14,9 @@ pub enum Role {
     Learner,
     Follower,
     Candidate,
-    /// The node believes that it leads; only [`Consensus::confirm_leadership`](super::Consensus) makes sure.
+    /// The node believes that it leads; only [`Consensus::confirm_leadership`](super::Consensus) verifies that.
     Leader,
-    /// The disk is full, and the node waits for room.
+    /// The disk is full, and the node waits for free space.
     Waiting,
     Stopped,
 }
@@ -50,9 +47,9 @@ pub struct Status {
     pub quorum_ack_millis: Option<u64>,
     /// On the leader: the last entry that each other member is known to have.
     pub matched: BTreeMap<RaftId, Option<u64>>,
-    /// Whether a leader has reported that this disk is no longer a member.
+    /// Whether a leader has reported that this node is no longer a member.
     pub removed: bool,
-    /// The reason why the member has stopped, if it has.
+    /// Why this node's Raft member has stopped; `None` while it runs.
     pub stopped: Option<String>,
 }
 
@@ -95,7 +92,7 @@ impl Status {
         }
     }
 
-    /// Returns whether this disk is a member of the group, as far as it knows.
+    /// Returns whether this node is a voter or learner, according to its own log.
     pub fn is_member(&self) -> bool {
         self.voters.contains_key(&self.raft_id) || self.learners.contains_key(&self.raft_id)
     }

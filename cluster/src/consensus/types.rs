@@ -1,5 +1,3 @@
-//! The types of the Raft group: ids, nodes and log entries.
-
 use std::fmt;
 use std::io::Cursor;
 
@@ -38,7 +36,7 @@ impl fmt::Display for RaftId {
     }
 }
 
-/// A member's node, with its address when it was last updated.
+/// The name and last recorded address of a Raft member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RaftNode {
     pub name: NodeName,

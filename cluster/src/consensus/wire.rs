@@ -1,6 +1,6 @@
 //! The messages between members of the Raft group.
 //!
-//! Each message names its cluster and the disk it is for, because addresses can pass to other nodes.
+//! Each message names its cluster and its receiver's Raft id, because addresses can pass to other nodes.
 
 use openraft::Vote as RaftVote;
 use openraft::error::SnapshotMismatch;
@@ -15,11 +15,11 @@ use super::limits::MAX_MESSAGE_BYTES;
 use super::types::{RaftId, SnapshotMeta, Types};
 use crate::codec::{self, CodecError};
 
-/// Kind of a message with log entries, or with none as a heartbeat.
+/// Message kind for log entries and heartbeats (Raft's `AppendEntries`).
 pub(crate) const APPEND: &str = "append";
-/// Kind of a candidate's request for a vote.
+/// Message kind for a candidate's request for a vote (`RequestVote`).
 pub(crate) const VOTE: &str = "vote";
-/// Kind of a message with a chunk of a snapshot.
+/// Message kind for a chunk of a snapshot (`InstallSnapshot`).
 pub(crate) const SNAPSHOT: &str = "snapshot";
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -44,7 +44,7 @@ pub(crate) type Ballot = VoteRequest<RaftId>;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum BallotAnswer {
     Vote(VoteResponse<RaftId>),
-    /// The leader does not list the candidate as a member, and a majority has just confirmed that leader.
+    /// The responder is the leader, recently confirmed by a majority, and the candidate is not a member of the group.
     NotMember,
 }
 
@@ -92,7 +92,6 @@ impl From<InstallSnapshotResponse<RaftId>> for ChunkAnswer {
     }
 }
 
-/// Serialises bytes as base64.
 mod base64_text {
     use base64::Engine;
     use base64::engine::general_purpose::STANDARD;

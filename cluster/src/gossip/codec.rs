@@ -3,7 +3,7 @@
 //! chitchat does not export its encoding; only its UDP socket applies it. So that socket serves as a codec here, over
 //! loopback and within this process. To encode, it sends a message to one of our sockets; to decode, one of our sockets
 //! sends bytes to it. Datagrams of other processes are ignored: our sockets are connected, so the kernel drops
-//! datagrams of strangers, and for chitchat's socket the sender's address is compared.
+//! datagrams from other senders, and for chitchat's socket the sender's address is compared.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -93,7 +93,7 @@ impl Decoder {
         match timeout(WAIT, self.pass_through(message)).await {
             Ok(decoded) => decoded,
             Err(_) => {
-                // New sockets, so that a late datagram is not taken for the next message.
+                // Open new sockets, so that a late datagram is not mistaken for the next message.
                 *self = Self::open().await?;
                 bail!("a datagram was lost within this machine")
             }

@@ -1,5 +1,3 @@
-//! Settings and errors of the gossip.
-
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -27,7 +25,7 @@ pub struct GossipConfig {
     /// Seeds: `host:port`, a DNS name (A and AAAA records, with the port of `advertise`), or a DNS service such as
     /// `_gossip._udp.example.org` (SRV records). Names are resolved repeatedly.
     pub join: Vec<String>,
-    /// The keys that seal packets. Only nodes on loopback may have `None`.
+    /// The keys that seal packets. `None` is allowed only for nodes on loopback.
     pub keys: Option<ClusterKeys>,
     /// Interval of the heartbeat and of gossip.
     pub interval: Duration,

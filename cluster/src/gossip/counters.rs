@@ -20,20 +20,20 @@ const CLOCKS_REMEMBERED: usize = 16;
 /// Packet counts since the node started.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Refused packets for every reason, including those that never occurred.
+    /// Number of refused packets by reason. Every reason has an entry, even if its count is 0.
     pub refused: BTreeMap<Rejection, u64>,
     /// Senders of authentic packets whose clocks were wrong in the last minute; at most 16 addresses.
     pub clocks_off: Vec<SocketAddr>,
-    /// Invalid values in the gossip of members.
+    /// Number of invalid values that other nodes have gossiped.
     pub hostile_values: u64,
     /// Packets dropped because the receive queue was full.
     pub overrun: u64,
     pub send_failures: u64,
     pub packets_sent: u64,
-    /// Without the headers of UDP and IP.
+    /// Excludes the UDP and IP headers.
     pub bytes_sent: u64,
     pub packets_received: u64,
-    /// Without the headers of UDP and IP.
+    /// Excludes the UDP and IP headers.
     pub bytes_received: u64,
 }
 
@@ -130,7 +130,7 @@ fn add(count: &AtomicU64, more: u64) -> u64 {
 pub(super) struct LogThrottle(Mutex<Option<Instant>>);
 
 impl LogThrottle {
-    /// Returns whether a message is due, and records it.
+    /// Returns whether a message may be logged now. If so, the next interval starts.
     pub fn now(&self) -> bool {
         let mut last = self.0.lock();
         let due = last.is_none_or(|last| last.elapsed() >= LOG_EVERY);

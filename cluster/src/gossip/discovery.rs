@@ -1,8 +1,8 @@
 //! Contacts the configured seeds as long as the node runs.
 //!
-//! chitchat resolves its seeds only once a minute and does not support SRV records. So it gets none; this module
-//! resolves them and starts the gossip. A node with live peers still contacts the other seeds occasionally, so that two
-//! halves of a cluster that started separately find each other.
+//! chitchat resolves its seeds only once a minute and does not support SRV records. So chitchat is given no seeds; this
+//! module resolves them and starts the gossip with them. A node with live peers still contacts the other seeds
+//! occasionally, so that two halves of a cluster that started separately find each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -93,7 +93,7 @@ pub async fn contact_seeds(
 ) {
     let mut ticks = tokio::time::interval_at(Instant::now(), interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    // Each node starts at its own address, so that nodes which start together contact different seeds.
+    // Each node starts the rotation at its own address, so that nodes which start together contact different seeds.
     let mut turn = SeedRotation { tick: 0, last: myself.last().copied() };
     loop {
         ticks.tick().await;

@@ -9,15 +9,15 @@ use super::restores::{self, RestoreProgress};
 use super::{keys, sizes};
 use crate::name::ShardId;
 
-/// Size limit of an address: a DNS name, a colon and a port, and a scheme.
+/// Size limit of an address: enough for a scheme, a DNS name and a port.
 const MAX_ADDRESS: usize = 300;
 /// Size limit of a version or zone.
 const MAX_WORD: usize = 128;
 /// Highest accepted capacity: a hundred standard nodes.
 const MAX_CAPACITY: u32 = 10_000;
-/// Highest accepted load: a hundred times fully busy.
+/// Highest accepted load: 100 times that of a fully busy node.
 const MAX_LOAD: u32 = 100_000;
-/// Resolution of the free disk space in gossip.
+/// Free disk space is gossiped in steps of the disk's size divided by this number.
 const DISK_STEPS: u64 = 1_024;
 
 /// A node's gossiped state. The addresses, Raft id, version and zone are fixed while the node runs.
@@ -39,7 +39,7 @@ pub struct Facts {
     /// Relative capacity; 100 is standard.
     pub capacity: u32,
     pub ready: bool,
-    /// Whether the node hands over its shards.
+    /// Whether the node is handing its shards over to other nodes.
     pub draining: bool,
     pub map_version: u64,
     pub load_permille: u32,
@@ -47,12 +47,11 @@ pub struct Facts {
     /// Free bytes on the disk. Peers get them in steps of about a thousandth of the disk.
     pub disk_free: u64,
     pub shards_serving: u32,
-    /// Bytes of the shards that the node owns. Peers get them within 2.2%.
+    /// Sizes in bytes of the shards that the node owns. Gossip rounds them by up to 2.2%.
     pub shard_bytes: BTreeMap<ShardId, u64>,
-    /// Bytes of owned shards that are read-only, because the node cannot reach the database. Peers get them within
-    /// 2.2%.
+    /// Like `shard_bytes`, for owned shards that are read-only because the node cannot reach the database.
     pub read_only_bytes: BTreeMap<ShardId, u64>,
-    /// Shards that are being restored or copied to the node. Peers get only a few of them.
+    /// Shards that are being restored or copied to the node. Only the first few are gossiped.
     pub restores: BTreeMap<ShardId, RestoreProgress>,
 }
 
@@ -178,7 +177,7 @@ impl Facts {
     }
 }
 
-/// Returns sizes of shards by block, as gossiped.
+/// Returns one gossip entry for each block of shard sizes, with `kind` as the prefix of its key.
 fn blocks_of(
     kind: &'static str,
     sizes: &BTreeMap<ShardId, u64>,
@@ -186,7 +185,7 @@ fn blocks_of(
     sizes::write(sizes).into_iter().map(move |(block, text)| (format!("{kind}{block}"), text))
 }
 
-/// Returns a printable ASCII word that is safe in logs, tables and URLs.
+/// Returns `value` if it is a printable ASCII word of at most `longest` bytes that is safe in logs, tables and URLs.
 fn word(value: &str, longest: usize) -> Option<String> {
     let good = !value.is_empty()
         && value.len() <= longest

@@ -1,7 +1,8 @@
-//! The gossiped state of a node in the Raft group, `term:votes:leads:committed`, and the voters, `since:id,id,…`.
+//! Encodes a node's Raft state (`term:votes:leads:committed`) and the voters (`since:id,id,…`) for gossip.
 //!
-//! Nodes outside the group learn its state from this; nothing is decided by it. A node that stops learns from the
-//! voters that it has lost its vote, because the group no longer sends it the log.
+//! Nodes outside the Raft group learn the group's state from these values, but no ownership depends on them. A stopping
+//! node reads the gossiped voters to learn that it has lost its vote, because the group does not send its log to a
+//! removed member.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +23,7 @@ pub struct GroupFacts {
 /// The voters of a committed membership entry in the Raft log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KnownVoters {
-    /// Index of the log entry that made them voters.
+    /// Index of that log entry.
     pub since: u64,
     pub ids: BTreeSet<u64>,
 }

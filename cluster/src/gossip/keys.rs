@@ -20,7 +20,7 @@ pub const ZONE: &str = "zone";
 pub const CAPACITY: &str = "capacity";
 /// `1` if the node answers requests.
 pub const READY: &str = "ready";
-/// `1` if the node hands over its shards.
+/// `1` if the node is handing its shards over to other nodes.
 pub const DRAINING: &str = "draining";
 /// `1` in a node's last message: it stops, and peers need not wait for its heartbeat timeout.
 pub const LEFT: &str = "left";

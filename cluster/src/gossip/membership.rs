@@ -1,4 +1,4 @@
-//! Runs a node's gossip from start to end.
+//! Starts, updates and stops a node's gossip.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::net::SocketAddr;
@@ -29,7 +29,7 @@ use crate::name::NodeName;
 const PHI_THRESHOLD: f64 = 8.0;
 /// Number of heartbeat intervals that are remembered for each node.
 const PHI_WINDOW: usize = 200;
-/// Number of peers that get urgent changes at once. They pass them on.
+/// Number of peers to which an urgent change is sent immediately. These peers spread it further.
 const URGENT_FANOUT: usize = 4;
 /// How often chitchat's state is read in an interval. This bounds the error in the age of a heartbeat.
 const READS_PER_INTERVAL: u32 = 5;
@@ -38,7 +38,7 @@ const MAX_READS_PER_INTERVAL: u32 = 10;
 
 type Peers = Arc<BTreeMap<NodeName, Peer>>;
 
-/// A node's membership in the gossip. Dropping it stops without notice to the others, as a crash would.
+/// A node's membership in the gossip. Dropping it stops the gossip without notifying other nodes, as a crash would.
 pub struct Membership {
     handle: Arc<ChitchatHandle>,
     chitchat: Arc<Mutex<Chitchat>>,
@@ -148,7 +148,7 @@ impl Membership {
     }
 
     /// Returns all nodes whose addresses are known, this one included. The value is updated with every change, and once
-    /// an interval for the ages.
+    /// per gossip interval to refresh the heartbeat ages.
     pub fn peers(&self) -> watch::Receiver<Peers> {
         self.peers.clone()
     }
@@ -191,7 +191,7 @@ impl Membership {
         }
     }
 
-    /// Returns an index up to `last` that changes over time.
+    /// Returns an index in `0..=last` that advances with the number of packets sent.
     fn rotating_index(&self, last: usize) -> usize {
         let sent = self.counting.read().packets_sent;
         usize::try_from(sent).unwrap_or_default() % (last + 1)
@@ -201,7 +201,7 @@ impl Membership {
         self.counting.read()
     }
 
-    /// Becomes true when another node with this one's name has started later and both are alive. This node must then
+    /// Becomes true when another node with the same name has started later and both are alive. This node must then
     /// stop. The value never becomes false again.
     pub fn superseded(&self) -> watch::Receiver<bool> {
         self.superseded.clone()
@@ -233,7 +233,7 @@ impl Membership {
         error
     }
 
-    /// Announces this node's departure, and stops.
+    /// Announces this node's departure, and stops the gossip.
     pub async fn leave(&self) {
         self.chitchat.lock().await.self_node_state().set(keys::LEFT, "1");
         for _ in 0..2 {

@@ -1,8 +1,9 @@
 //! Determines which nodes are alive from chitchat's state.
 //!
-//! A peer is alive while its heartbeat grows, measured by this node's clock; the opinion of other nodes does not count.
-//! A peer whose heartbeat this node has not yet seen grow may have died long ago. While this process does not run
-//! (after SIGSTOP, or on a suspended machine) the peers' heartbeats do not age, because none could have been received.
+//! A peer is alive while its heartbeat counter increases, measured by this node's clock; the opinion of other nodes
+//! does not count. A peer whose heartbeat this node has not yet seen grow may have died long ago. While this process
+//! does not run (after SIGSTOP, or on a suspended machine) the peers' heartbeats do not age, because none could have
+//! been received.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
@@ -57,7 +58,7 @@ impl Peer {
     }
 }
 
-/// chitchat's state of one start of a node.
+/// chitchat's state for one generation of a node.
 #[derive(Clone, Debug)]
 pub struct NodeSample {
     pub id: ChitchatId,
@@ -88,10 +89,10 @@ pub struct Observer {
 }
 
 struct TrackedNode {
-    /// `None` if the name is invalid.
+    /// `None` if the gossiped node name is invalid.
     name: Option<NodeName>,
     heartbeat: u64,
-    /// When the heartbeat last grew, by the [`RunningClock`].
+    /// When the heartbeat counter last increased, by the [`RunningClock`].
     grew_at: Duration,
     has_grown: bool,
     version: u64,
@@ -126,12 +127,12 @@ impl Observer {
         }
     }
 
-    /// Returns the highest version of a node's values that was read.
+    /// Returns the highest version that has been read among a node's gossiped values.
     pub fn version(&self, id: &ChitchatId) -> u64 {
         self.known.get(id).map_or(0, |known| known.version)
     }
 
-    /// Returns a later start of a node with this one's name, if both were alive at the same time.
+    /// Returns a later generation of this node's name, if it was alive at the same time as this process.
     pub fn superseded(&self) -> Option<&ChitchatId> {
         self.superseded.as_ref()
     }
@@ -216,7 +217,7 @@ impl TrackedNode {
 
     fn take(&mut self, sample: &NodeSample, now: Duration, counting: &AtomicCounters) {
         if sample.heartbeat > self.heartbeat {
-            // The first value is only the starting point; the node may have died long ago.
+            // The first heartbeat value proves nothing: the node may have died long ago.
             self.has_grown |= self.heartbeat > 0;
             self.heartbeat = sample.heartbeat;
             self.grew_at = now;
@@ -236,8 +237,8 @@ impl TrackedNode {
     }
 }
 
-/// Chooses between several starts of one node: the latest, unless it is gone and an earlier one is alive. After a
-/// node's clock was set back, a newer start has a lower generation.
+/// Sort key that chooses between several generations of one node: the highest wins, unless it is gone and a lower one
+/// is alive. After a node's clock was set back, a newer start has a lower generation.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     present: bool,
@@ -373,9 +374,9 @@ mod tests {
         world.tick(&[sample("a", 5, 1)]);
         assert_eq!(generation(world.tick(&[sample("a", 5, 2)])), 5);
         assert_eq!(generation(world.tick(&[sample("a", 5, 3), sample("a", 6, 1)])), 6);
-        // An earlier start that still runs does not replace a later one that is alive.
+        // A lower generation that still runs does not replace a higher one that is alive.
         assert_eq!(generation(world.tick(&[sample("a", 5, 4), sample("a", 6, 2)])), 6);
-        // The later start is dead, so the earlier one counts: the node's clock was set back.
+        // The higher generation is dead, so the lower one counts, as after the node's clock was set back.
         for beat in 5..30 {
             world.tick(&[sample("a", 5, beat), sample("a", 6, 2)]);
         }

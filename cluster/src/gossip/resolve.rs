@@ -1,5 +1,3 @@
-//! Resolves DNS names.
-
 use std::net::IpAddr;
 use std::time::Duration;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::name::ShardId;
 
-/// Maximum number of shards that are gossiped at once. Others follow as these are finished.
+/// Maximum number of shards whose progress is gossiped. Further shards appear when earlier ones have finished.
 pub const MAX_GOSSIPED: usize = 8;
 /// Size limit of the text: for each shard, a number of 10 digits, three of 20, and separators.
 const MAX_BYTES: usize = MAX_GOSSIPED * 74;
@@ -69,7 +69,7 @@ mod tests {
         let text = write(&restores);
         assert!(text.len() <= MAX_BYTES, "{}", text.len());
         assert_eq!(read(&text).unwrap(), restores);
-        // Further shards are left out.
+        // Shards beyond the limit are omitted.
         restores.insert(ShardId(u32::MAX - 9), restoring(3));
         assert_eq!(read(&write(&restores)).unwrap().len(), MAX_GOSSIPED);
         assert_eq!(read("").unwrap(), BTreeMap::new());

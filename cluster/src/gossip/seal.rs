@@ -41,7 +41,7 @@ const MAX_PAYLOAD: usize = DATAGRAM - HEADER - TAG;
 pub const MIN_KEY_BYTES: usize = 32;
 /// Maximum difference between a packet's timestamp and this node's clock, in milliseconds.
 pub const MAX_SKEW_MS: u64 = 120_000;
-/// Number of sending processes that are remembered. Only those with the cluster key count.
+/// Maximum number of sending processes whose replay windows are kept. Only authenticated senders get a window.
 const MAX_SESSIONS: usize = 4_096;
 /// Size of the replay window: a packet may arrive this many packets late.
 const WINDOW: u64 = 128;
@@ -230,7 +230,7 @@ pub struct Opener {
     keys: Vec<ClusterKey>,
     cluster: [u8; 8],
     sessions: HashMap<(KeyId, SessionId), Session>,
-    /// Oldest first.
+    /// The keys of `sessions`, oldest first.
     known: VecDeque<(KeyId, SessionId)>,
 }
 
@@ -250,7 +250,7 @@ impl Opener {
         Self { keys, cluster, sessions: HashMap::new(), known: VecDeque::new() }
     }
 
-    /// Replaces the keys. Packets under a key that stays are still remembered.
+    /// Replaces the keys. The replay windows of keys that remain in use are kept.
     pub fn replace_keys(&mut self, keys: &ClusterKeys) {
         self.keys = [keys.current.clone()].into_iter().chain(keys.other.clone()).collect();
         let stays = |key: &KeyId| self.keys.iter().any(|known| known.id == *key);
@@ -258,7 +258,7 @@ impl Opener {
         self.known.retain(|(key, _)| stays(key));
     }
 
-    /// Opens a packet and returns its message; `None` for the first half of one.
+    /// Opens a packet and returns its message; `None` if the packet is only the first half of a message.
     ///
     /// # Errors
     /// The reason for a refusal, which changes nothing.
@@ -314,7 +314,7 @@ impl Opener {
 }
 
 impl Session {
-    /// Records a packet, and refuses one that is not new.
+    /// Records a packet's counter, and refuses a packet that was seen before or is older than the replay window.
     fn record_packet(&mut self, counter: u64) -> Result<(), Rejection> {
         if counter > self.highest {
             let ahead = counter - self.highest;

@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::resolve::{Resolve, ResolveError};
 
-/// The limit of a DNS name (RFC 1035, 2.3.4).
+/// Maximum length of a DNS name (RFC 1035, 2.3.4).
 const MAX_NAME: usize = 253;
 /// Maximum number of addresses of one name.
 const MAX_ADDRESSES: usize = 4_096;

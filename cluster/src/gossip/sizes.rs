@@ -13,13 +13,13 @@ use crate::name::ShardId;
 const BLOCK: u32 = 256;
 /// Maximum number of blocks, for 65,536 shards.
 pub const MAX_BLOCKS: u32 = 256;
-/// Steps in a power of two.
+/// Number of size steps between two powers of two.
 const STEPS: f64 = 16.0;
 /// The largest step: two characters of base 32.
 const LARGEST: u32 = 1_023;
 const DIGITS: &[u8; 32] = b"0123456789abcdefghijklmnopqrstuv";
 
-/// Returns the texts of all non-empty blocks by number.
+/// Returns the encoded text of each non-empty block, by block number.
 pub fn write(sizes: &BTreeMap<ShardId, u64>) -> BTreeMap<u32, String> {
     let mut blocks: BTreeMap<u32, String> = BTreeMap::new();
     for (shard, bytes) in sizes.iter().filter(|(shard, _)| shard.0 / BLOCK < MAX_BLOCKS) {

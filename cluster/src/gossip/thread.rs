@@ -1,4 +1,4 @@
-//! A thread for gossip only.
+//! Runs the gossip on a dedicated thread.
 //!
 //! Heartbeats must not wait for the rest of the program. If they shared a runtime whose threads are busy with tasks
 //! that do not yield, the node would look dead to its peers.
@@ -46,7 +46,7 @@ impl GossipThread {
         &self.handle
     }
 
-    /// Starts to drop all tasks, without waiting for the end.
+    /// Tells the thread to drop its tasks, without waiting for it to end.
     pub fn stop(&self) {
         self.running.lock().take();
     }

@@ -127,8 +127,8 @@ impl Socket for SealedSocket {
         self.socket.local_addr().context("the socket for gossip has no address")
     }
 
-    // An error would mean that the socket can never send again. Unreachable peers and lost messages are normal in
-    // gossip.
+    // Never fails: chitchat takes an error to mean that the socket is broken for good, but unreachable peers and lost
+    // messages are normal in gossip.
     async fn send(
         &mut self,
         to: SocketAddr,
@@ -142,7 +142,7 @@ impl Socket for SealedSocket {
         Ok(SendOutcome { num_bytes_sent })
     }
 
-    // chitchat may drop this future at any time; no message is lost by that.
+    // Cancel safe: chitchat may drop this future at any time without losing a message.
     async fn recv(&mut self) -> anyhow::Result<RecvOutcome> {
         self.incoming.recv().await.context("what reads the socket for gossip has ended")
     }

@@ -1,4 +1,4 @@
-//! Implements the cluster's own calls to other nodes.
+//! Sends Raft messages, proposals and requests for the shard map to other nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::name::NodeName;
 use crate::shard_map::{Command, MAX_MAP_BYTES, ShardMap};
 use crate::supervisor::{PeerApi, PeerFailure, Proposed};
 
-/// Bytes of a message in addition to its payload.
+/// Allowance in bytes for the fields of a message other than its payload.
 const ENVELOPE: usize = 1 << 10;
 
 #[async_trait]
@@ -27,7 +27,7 @@ impl RaftTransport for Peers {
         payload: Vec<u8>,
         deadline: Duration,
     ) -> Result<Vec<u8>, TransportError> {
-        // The address from when the node joined the group may be out of date.
+        // Prefer the gossiped address: the one recorded in the Raft group may be out of date.
         let address = self.address(&node.name).unwrap_or_else(|| node.address.clone());
         let unreachable =
             |detail: String| TransportError::Unreachable(format!("{address}: {detail}"));

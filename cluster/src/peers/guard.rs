@@ -79,7 +79,6 @@ impl Refusal {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller(pub NodeName);
 
-/// Checks calls, and counts refused ones.
 pub struct Guard {
     cluster: Uuid,
     name: NodeName,
@@ -111,7 +110,7 @@ impl Guard {
         Guarded { guard: Arc::clone(self), service }
     }
 
-    /// Returns the number of calls refused for a reason since the start.
+    /// Returns how many calls were refused for this reason since the process started.
     pub fn refused(&self, reason: Refusal) -> u64 {
         self.counter(reason).load(Ordering::Relaxed)
     }

@@ -55,7 +55,7 @@ pub type NodeClient = GeneratedClient<PeerChannel>;
 pub struct PeersConfig {
     pub cluster: Uuid,
     pub name: NodeName,
-    /// The keys for proofs. Only nodes on loopback may have `None`.
+    /// The keys that authenticate calls. `None` is allowed only for nodes on loopback.
     pub keys: Option<ClusterKeys>,
     /// Certificates; `None` means unencrypted connections.
     pub tls: Option<PeerTls>,
@@ -133,7 +133,7 @@ impl Peers {
         }))
     }
 
-    /// Replaces the certificates. All nodes are reconnected to, but running calls continue.
+    /// Replaces the certificates. New calls use new connections, while running calls continue.
     ///
     /// # Errors
     /// [`PeersError::Tls`]; the old certificates stay in use.

@@ -27,7 +27,7 @@ use crate::name::NodeName;
 const VERSION: &str = "1";
 const PURPOSE: &[u8] = b"aeterna peer 1";
 const MAX_PROOF_BYTES: usize = 192;
-/// Number of calling processes that are remembered. Only those with the cluster key count.
+/// Maximum number of calling processes whose replay windows are kept. Only authenticated callers get a window.
 const MAX_SESSIONS: usize = 4_096;
 /// Size of the replay window in words of 64 calls. Calls of one process may arrive out of order by up to [`WINDOW`].
 const WINDOW_WORDS: usize = 64;
@@ -130,7 +130,7 @@ fn derived(key: &ClusterKey) -> Result<hmac::Key, PeersError> {
 #[derive(Default)]
 struct Sessions {
     windows: HashMap<(KeyId, SessionId), ReplayWindow>,
-    /// Oldest first.
+    /// The sessions in the order in which they were first seen.
     known: VecDeque<(KeyId, SessionId)>,
 }
 

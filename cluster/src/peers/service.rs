@@ -1,4 +1,4 @@
-//! Answers the cluster's own calls, for the node's gRPC service.
+//! Handles Raft messages, proposals and requests for the shard map on behalf of the node's gRPC service.
 
 use std::sync::Arc;
 
@@ -19,12 +19,11 @@ use crate::supervisor::{ConsensusApi, ProposeFailure};
 pub struct ControlService {
     pub consensus: Arc<Consensus>,
     pub router: Arc<Router>,
-    /// Knows the last leader, for redirects.
+    /// Provides the last known leader, to which callers are redirected.
     pub proposals: Arc<Proposals>,
 }
 
 impl ControlService {
-    /// Handles a message of the Raft group.
     pub async fn raft(&self, request: RaftRequest) -> Result<RaftResponse, Status> {
         let RaftRequest { kind, target, payload } = request;
         let answer = self.consensus.receive(&kind, RaftId(target), &payload).await;

@@ -1,4 +1,4 @@
-//! Balances owned shards first, and then moves as few bytes of copies as possible off overloaded nodes.
+//! Balances owned shards first, and then moves replicas off overloaded nodes, copying as few bytes as possible.
 
 use super::planner::Planner;
 use super::{Reason, owners};
@@ -9,7 +9,7 @@ const STEPS: u64 = 4_096;
 /// Maximum number of passes over owners and copies. A moved copy may make room for an owner.
 const ROUNDS: usize = 8;
 
-/// Moves copies to different zones, balances owned shards, and then relieves nodes of copies, fullest first.
+/// Spreads replicas over zones, balances owned shards, and then moves replicas off overloaded nodes, fullest first.
 pub(super) fn run(planner: &mut Planner) {
     for shard in 0..planner.shards.len() {
         separate(planner, shard);

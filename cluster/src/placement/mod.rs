@@ -1,4 +1,5 @@
-//! Computes which nodes should hold each shard, as a pure function of the nodes and of the shards' sizes and holders.
+//! Computes the holders (owner and replicas) of each shard, as a pure function of the nodes and of the shards' sizes
+//! and current holders.
 //!
 //! [`repair`] finds holders for shards that have too few and moves nothing else. [`rebalance`] also moves shards until
 //! each node holds at most [`OVERLOAD_PERCENT`] and owns at least [`UNDERLOAD_PERCENT`] of its share.
@@ -21,11 +22,13 @@ use crate::name::{NodeName, ShardId};
 #[doc(hidden)]
 pub use crate::compat::placement::*;
 
-/// Upper limit of a node's load after [`rebalance`], in percent of its share. Very large shards may exceed it.
+/// Upper limit of a node's load after [`rebalance`], in percent of its share. With very large shards, a node may exceed
+/// it.
 pub const OVERLOAD_PERCENT: u64 = 125;
-/// Lower limit of what a node owns after [`rebalance`], in percent of its share. Very large shards may prevent it.
+/// Lower limit of the bytes that a node owns after [`rebalance`], in percent of its share. With very large shards, a
+/// node may stay below it.
 pub const UNDERLOAD_PERCENT: u64 = 75;
-/// Bytes that each shard counts in addition to its size, so that empty shards are spread as well.
+/// Bytes added to each shard's size to get its weight, so that empty shards are spread as well.
 pub const SHARD_OVERHEAD: u64 = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,7 +113,7 @@ pub fn repair(input: &Input) -> Plan {
     repair_after(input, &FormerOwners::new())
 }
 
-/// Like [`repair`], but prefers a shard's former owner for a missing copy, if it may have one.
+/// Like [`repair`], but places a missing copy on the shard's former owner if that node is eligible.
 pub(crate) fn repair_after(input: &Input, former: &FormerOwners) -> Plan {
     let mut planner = planner::Planner::new(input, former);
     repair::run(&mut planner);
@@ -123,8 +126,8 @@ pub fn rebalance(input: &Input) -> Plan {
     rebalance_limited(input, usize::MAX)
 }
 
-/// Returns at most the first `moves` moves of [`rebalance`]. Each of these improves the balance without the others.
-/// Moves from the middle of the plan might not, and could be undone by the next plan.
+/// Returns at most the first `moves` moves of [`rebalance`]. A prefix of the plan improves the balance by itself; moves
+/// from the middle of the plan might not, and could be undone by the next plan.
 pub(crate) fn rebalance_limited(input: &Input, moves: usize) -> Plan {
     let former = FormerOwners::new();
     let mut planner = planner::Planner::new(input, &former);

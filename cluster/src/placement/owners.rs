@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use super::Reason;
 use super::planner::Planner;
 
-/// Maximum number of passes over the nodes. A shard that one node gives away may be what another lacked.
+/// Maximum number of passes over the nodes. A move in one pass can make further moves possible in the next.
 const ROUNDS: usize = 8;
 
 /// The shards of each node, by node number.
@@ -58,7 +58,7 @@ fn take(planner: &mut Planner, lists: &mut ShardLists) -> bool {
     has_moved
 }
 
-/// Returns nodes sorted by how much of their share they own, least first.
+/// Returns the nodes that `wanted` accepts, in ascending order of owned weight relative to their share.
 fn by_ownership(planner: &Planner, wanted: impl Fn(usize) -> bool) -> Vec<usize> {
     let mut nodes: Vec<usize> = (0..planner.names.len()).filter(|node| wanted(*node)).collect();
     nodes.sort_by_key(|node| (planner.ownership(*node), *node));

@@ -145,28 +145,28 @@ impl<'a> Planner<'a> {
         self.load[node]
     }
 
-    /// Returns the maximum that a node should hold.
+    /// Returns the maximum weight that a node should hold.
     pub(super) fn bound(&self, node: usize) -> u64 {
         percent(self.share[node], OVERLOAD_PERCENT)
     }
 
-    /// Returns how much a node owns above the maximum, if it does.
+    /// Returns the owned weight by which a node exceeds its maximum; `None` if it is within the maximum.
     pub(super) fn excess(&self, node: usize) -> Option<u64> {
         let most = percent(self.own_share[node], OVERLOAD_PERCENT);
         self.owned[node].checked_sub(most).filter(|excess| *excess > 0)
     }
 
-    /// Returns whether a node owns less than the minimum.
+    /// Returns whether a node owns less than [`UNDERLOAD_PERCENT`] of its share.
     pub(super) fn is_underloaded(&self, node: usize) -> bool {
         self.owned[node] < percent(self.own_share[node], UNDERLOAD_PERCENT)
     }
 
-    /// Returns how much a node owns below its share, if it does.
+    /// Returns the weight that a node would need to own in addition to reach its share; `None` if it has reached it.
     pub(super) fn missing(&self, node: usize) -> Option<u64> {
         self.own_share[node].checked_sub(self.owned[node]).filter(|missing| *missing > 0)
     }
 
-    /// Returns how much of its share a node owns, in fixed point.
+    /// Returns a node's owned weight divided by its share, with 32 fractional bits.
     pub(super) fn ownership(&self, node: usize) -> u128 {
         (u128::from(self.owned[node]) << 32) / u128::from(self.own_share[node].max(1))
     }
@@ -174,8 +174,7 @@ impl<'a> Planner<'a> {
     /// Returns whether a move brings the nodes' [`Self::ownership`] closer together. Each such move reduces the sum of
     /// the squared loads, so balancing terminates.
     pub(super) fn improves_balance(&self, shard: usize, from: usize, to: usize) -> bool {
-        // All values are doubled. Half of an odd weight would be rounded, and a shard could move back and forth
-        // forever.
+        // All values are doubled to avoid halving the weight: rounding could move a shard back and forth forever.
         let (weight, twice) =
             (u128::from(self.weight(shard)), |node: usize| 2 * u128::from(self.owned[node]));
         let share = |node: usize| u128::from(self.own_share[node].max(1));
@@ -193,7 +192,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Returns how much of its share a node holds, in fixed point.
+    /// Returns the weight that a node holds divided by its share, in fixed point.
     pub(super) fn fullness(&self, node: usize) -> u128 {
         (u128::from(self.load[node]) << 32) / u128::from(self.share[node].max(1))
     }
@@ -233,7 +232,7 @@ impl<'a> Planner<'a> {
         self.pick_by(shard, others, has_room, |node| self.ownership(node))
     }
 
-    /// Returns a shard's former owner if it may have a copy. It has little to fetch.
+    /// Returns a shard's former owner if it is eligible for a copy. That node still has most of the shard's files.
     pub(super) fn former_owner(&self, shard: usize, others: &[usize]) -> Option<usize> {
         let former = self.former.get(&ShardId(u32::try_from(shard).ok()?))?;
         let former = self.number(former)?;
@@ -253,8 +252,8 @@ impl<'a> Planner<'a> {
     ) -> Option<usize> {
         let active = |node: &usize| self.is_active(*node) && !others.contains(node);
         let apart = |node: &usize| active(node) && self.is_in_other_zone(others, *node);
-        // While some node has room, few others are examined: even in a large cluster, a few lookups on the ring find a
-        // place.
+        // The ring is tried first, because a few lookups usually find a node with room. Only otherwise are all nodes
+        // scanned.
         let pick_of = |allowed: &dyn Fn(&usize) -> bool| {
             let mut preferred = self.ring.preference(shard);
             preferred.find(|node| allowed(node) && has_room(*node)).or_else(|| {

@@ -19,7 +19,8 @@ pub(super) fn run(planner: &mut Planner) {
     }
 }
 
-/// Removes lost holders. Replicas on leaving nodes go at once, but a leaving owner stays until there is another.
+/// Removes lost holders. Replicas on leaving nodes are removed at once, but a leaving owner stays until the shard has a
+/// new owner.
 fn remove_lost_holders(planner: &mut Planner, shard: usize) {
     let before = &planner.input.shards[shard];
     let held = &planner.shards[shard];

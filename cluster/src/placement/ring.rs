@@ -9,8 +9,8 @@ use super::Node;
 /// Points on the ring for a node of standard capacity.
 const POINTS: u32 = 16;
 const MAX_POINTS: u32 = 256;
-/// Number of lookups on the ring for each node, and their maximum in total. If none of the nodes found has room, the
-/// least full node is the better choice.
+/// A shard's order of preference is made from this many lookups per node, up to [`MAX_PROBES`]. If none of the nodes
+/// found has room, the planner takes the least full node.
 const PROBES_PER_NODE: usize = 4;
 const MAX_PROBES: usize = 64;
 
@@ -47,7 +47,7 @@ impl<'a> Ring<'a> {
         Self { ring, nodes: nodes.len() }
     }
 
-    /// Returns nodes in a shard's order of preference, each once. With many nodes, most are missing.
+    /// Returns nodes in a shard's order of preference, each once. In a large cluster, only the first few are returned.
     ///
     /// Each step looks up another key instead of walking along the ring. So the shards of a node that is gone are
     /// spread over all others, not handed to its neighbour.

@@ -11,7 +11,7 @@ use super::steps::Step;
 
 /// Number of failures that are kept.
 const FAILURES: usize = 32;
-/// Maximum characters of a kept failure.
+/// Maximum length in characters of a recorded failure message.
 const FAILURE_LENGTH: usize = 400;
 
 /// A step that is running or will be retried.

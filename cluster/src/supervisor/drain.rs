@@ -23,13 +23,14 @@ pub struct DrainReport {
     pub left: Vec<ShardId>,
     /// Whether all shards were uploaded and closed in time.
     pub closed: bool,
-    /// Whether the Raft group can decide without this node, or no other node takes its shards.
+    /// Whether the node could stop without waiting further: the Raft group can decide without it, or no other node is
+    /// left to take its shards.
     pub spared: bool,
 }
 
 impl Supervisor {
-    /// Hands over this node's shards as far as other nodes take them, and uploads and closes the rest. Returns at the
-    /// deadline even if shards are left, plus a tenth of it if the Raft group still needs this node's vote. The node
+    /// Hands this node's shards over to other nodes, and uploads and closes those that no node takes. Returns at the
+    /// deadline even if shards are left, or up to 10% later if the Raft group still needs this node's vote. The node
     /// takes no shards afterwards.
     ///
     /// Gossip should show that the node drains before this is called.
@@ -98,8 +99,8 @@ impl Supervisor {
     /// Waits until the Raft group can decide without this node: others have its vote, or the voters that stay are a
     /// majority.
     ///
-    /// Departures are committed one after another. When voters stop at the same moment, the last ones that are needed
-    /// see this in the map, and wait until their votes are handed over.
+    /// Departures are committed one after another. So when several voters stop at once, the later ones see in the map
+    /// that the majority depends on them, and wait until their votes are handed over.
     async fn wait_until_vote_is_spare(&self) {
         #[cfg(feature = "mistakes")]
         if super::mistakes::are_votes_taken_along() {

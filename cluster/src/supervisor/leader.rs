@@ -1,4 +1,4 @@
-//! The task that aligns the shard map with the nodes that are alive. It acts only on the leader.
+//! The task that updates the shard map as nodes join, leave and die. It acts only on the leader.
 //!
 //! It acts only after a quorum has confirmed the leadership, and decides again after that. Changes of the Raft group
 //! run in a separate task, one at a time, because a node that receives the log slowly must not leave shards without an
@@ -18,8 +18,8 @@ use super::rules::Rules;
 use super::{ConsensusApi, MembershipApi, ProposeFailure};
 use crate::shard_map::Command;
 
-/// Time after which the remaining commands are decided again. On slow disks, many moves would
-/// otherwise delay more urgent commands.
+/// Time after which the leader drops its remaining commands and decides again. On slow disks, a long list of moves
+/// would otherwise delay more urgent commands.
 const ROUND: Duration = Duration::from_secs(1);
 
 pub(super) struct Leader {
@@ -72,7 +72,8 @@ impl Leader {
         let actions = decide(&situation);
         let is_moving =
             |action: &Action| matches!(action, Action::Propose(Command::BeginMove { .. }));
-        // The current moves may not be enough, so the cluster counts as balanced only if no move was decided.
+        // The cluster counts as balanced only after a check that begins no move, because one batch of moves may not be
+        // enough.
         let has_balanced =
             raft.leads && decide::checks_balance(&situation) && !actions.iter().any(is_moving);
         if has_balanced && (is_confirmed || actions.is_empty()) {

@@ -74,7 +74,7 @@ async fn follow_gossip(
             }
             seen = Some(view);
         }
-        // After a pause, gossip still shows the state before it, so nodes are asked for a newer map.
+        // After a process pause the gossip is stale too, so ask other nodes for a newer map directly.
         if router.time_since_map_check() > PAUSE {
             let newer = router.map().version() + 1;
             if let Err(error) = router.refresh(newer, REFRESH_DEADLINE).await {

@@ -1,4 +1,4 @@
-//! A deliberate bug that shows that the simulation would find it.
+//! A deliberate bug that the simulation must find.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

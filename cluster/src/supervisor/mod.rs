@@ -1,5 +1,5 @@
-//! Aligns the shards on this node with the shard map. On the leader of the Raft group, it also aligns the shard map
-//! with the nodes that are alive.
+//! Opens, copies and releases this node's shards as the shard map requires. On the leader of the Raft group, it also
+//! updates the shard map as nodes join, leave and die.
 //!
 //! The traits here are its interfaces to everything else, so that the simulation can replace them: the Raft group
 //! ([`ConsensusApi`]), the gossip ([`MembershipApi`]), the shards on this node's disk ([`ShardHost`]) and calls to
@@ -62,8 +62,8 @@ pub trait ShardHost: Send + Sync + 'static {
     /// Makes this node the writer of a shard under an epoch: fences off earlier epochs in cold storage, restores the
     /// shard or keeps the one on disk, and serves it.
     ///
-    /// It must be idempotent. After a hand-over under the same epoch it means that the move was cancelled and this node
-    /// writes again. It may take as long as a restore, and its future is not dropped before it is finished.
+    /// It must be idempotent. A call after a hand-over under the same epoch means that the move was cancelled and this
+    /// node writes again. It may take as long as a restore, and its future is not dropped before it is finished.
     ///
     /// # Errors
     /// The call is retried as long as this node is the owner.
@@ -107,7 +107,7 @@ pub struct HostedShard {
     pub shard: ShardId,
     pub epoch: Epoch,
     pub state: HostedState,
-    /// Size of its index.
+    /// Size of the shard's index.
     pub bytes: u64,
 }
 
@@ -145,14 +145,11 @@ pub enum ProposeFailure {
         Some(leader) => format!("; {} at {} does", leader.name, leader.address),
         None => "; nobody does, as far as it knows".to_owned(),
     })]
-    NotLeader {
-        /// The leader, if this node knows it.
-        leader: Option<RaftNode>,
-    },
+    NotLeader { leader: Option<RaftNode> },
     /// The command may have been applied, or may be later.
     #[error("no answer of the Raft group in {0:?}; whether the command was applied is not known")]
     Timeout(Duration),
-    /// The command can succeed a little later.
+    /// The command cannot be applied yet, but may succeed if it is retried.
     #[error("{0}")]
     NotYet(String),
     #[error("{0}")]
@@ -194,10 +191,7 @@ pub trait MembershipApi: Send + Sync + 'static {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proposed {
     Applied(Outcome),
-    NotLeader {
-        /// The leader, if the node knows it.
-        leader: Option<RaftNode>,
-    },
+    NotLeader { leader: Option<RaftNode> },
 }
 
 #[async_trait]

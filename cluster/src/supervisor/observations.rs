@@ -14,8 +14,8 @@ use crate::shard_map::ShardMap;
 
 /// How long a shard's former owner is preferred for a missing copy. Its files are deleted soon after.
 const FORMER_OWNER_FOR: Duration = Duration::from_secs(60);
-/// Limit of a node's probation, in [`Rules::return_grace`]s. Probation doubles each time that a node restarts soon
-/// after a start; until it ends, the node gets no shards for balance.
+/// Maximum length of a node's probation, as a multiple of [`Rules::return_grace`]. During probation, rebalancing moves
+/// no shards to the node. Probation doubles each time that the node restarts after a short run.
 const LONGEST_PROBATION: u32 = 16;
 
 /// Past observations. All times are relative to the same moment, by a monotonic clock.
@@ -38,7 +38,7 @@ pub struct Observations {
     former_owners: BTreeMap<ShardId, (NodeName, Duration)>,
 }
 
-/// Voters that are stopping or gone, while the remaining voters are no majority and a stopping one still votes.
+/// A set of stopping or stopped voters without which the group has no majority. At least one of them still votes.
 #[derive(Clone, Debug)]
 pub(super) struct Departure {
     pub voters: BTreeSet<RaftId>,
@@ -216,7 +216,7 @@ impl Observations {
         }
     }
 
-    /// Returns how long a node has certainly been silent.
+    /// Returns how long a node has been silent, counting only the time for which this process has been observing.
     fn silence(&self, name: &NodeName, peers: &PeersView, now: Duration) -> Duration {
         let silence = match peers.get(name) {
             Some(peer) if peer.alive() => return Duration::ZERO,
@@ -255,13 +255,12 @@ impl Observations {
         returned.is_some_and(|at| now.saturating_sub(at) < rules.return_grace)
     }
 
-    /// Returns whether a node has run long enough to get shards for balance.
+    /// Returns whether a node has run long enough for rebalancing to move shards to it.
     pub(super) fn is_past_probation(&self, name: &NodeName, now: Duration, rules: &Rules) -> bool {
         let steady_at = self.nodes.get(name).and_then(|seen| seen.probation_ends_at(rules));
         steady_at.is_some_and(|at| at <= now)
     }
 
-    /// Returns the nodes that recently lost shards.
     pub(super) fn former_owners(&self) -> FormerOwners {
         let former = self.former_owners.iter();
         former.map(|(shard, (owner, _))| (*shard, owner.clone())).collect()
@@ -283,12 +282,13 @@ impl Observations {
         self.lost_voters.get(&id).map(|since| now.saturating_sub(*since))
     }
 
-    /// Records that a check for balance found no shard to move.
+    /// Records that a rebalancing check found no shard to move.
     pub fn set_balanced(&mut self, now: Duration) {
         self.balanced_at = Some(now);
     }
 
-    /// Returns whether to check for balance: the last check is long ago, or a node's probation has ended since.
+    /// Returns whether a rebalancing check is due: its interval has passed, or a node's probation has ended since the
+    /// last check.
     pub(super) fn is_balance_due(&self, now: Duration, rules: &Rules) -> bool {
         let Some(at) = self.balanced_at else { return true };
         let became_steady = |seen: &NodeRecord| {

@@ -42,7 +42,7 @@ impl Proposals {
         self.consensus.status().leader.or_else(|| self.known())
     }
 
-    /// Has the leader apply a command, and waits for a leader until the deadline.
+    /// Sends a command to the leader. If there is no leader, retries until the deadline.
     ///
     /// # Errors
     /// [`ProposeFailure::NotLeader`] if none was found in time. After any error the command may have been applied, or

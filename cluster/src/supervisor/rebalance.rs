@@ -16,7 +16,7 @@ use crate::shard_map::{Command, Refusal};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
     pub shards: u64,
-    /// Copies of other nodes' shards.
+    /// Number of replicas on the node.
     pub replicas: u64,
     /// Total known size, copies included.
     pub bytes: u64,
@@ -41,7 +41,7 @@ pub struct RebalanceReport {
 }
 
 impl Supervisor {
-    /// Returns the changes after which no member holds over a quarter more than its share, as seen by this node.
+    /// Returns the changes that bring each member to at most 125% of its share, based on this node's view.
     pub fn plan_rebalance(&self) -> RebalancePlan {
         self.with_situation(|situation| {
             let input = decide::placement_input(situation);
@@ -79,7 +79,8 @@ impl Supervisor {
     fn with_situation<T>(&self, inspect: impl FnOnce(&Situation) -> T) -> T {
         let mut memory = self.memory().lock();
         let (map, peers) = (self.router().map(), self.membership().peers());
-        // The user may have seen these sizes in the list of shards before the leader's loop has read them.
+        // Read the sizes now, so that the plan agrees with the list of shards even if the leader's task has not read
+        // them yet.
         memory.learn_sizes(&map, &peers);
         let (peers, raft): (&PeersView, _) = (&peers, RaftView::default());
         let (rules, now) = (self.rules(), memory.looked_at());

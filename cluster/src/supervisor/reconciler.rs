@@ -1,4 +1,4 @@
-//! The task that aligns the shards on this node with the shard map.
+//! The task that opens, copies and releases this node's shards as the shard map requires.
 //!
 //! It repeatedly compares the map with the host's shards and starts the missing steps: one per shard, smallest shards
 //! first, with a limit for each kind. Failed steps are retried with growing delays, if the map still asks for them.

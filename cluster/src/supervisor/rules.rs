@@ -1,5 +1,3 @@
-//! The leader's timeouts and limits.
-
 use std::time::Duration;
 
 /// The leader's timeouts and limits. The defaults suit a cluster in production.
@@ -21,11 +19,11 @@ pub struct Rules {
     /// How long a voter may be dead before it is replaced.
     pub voter_grace: Duration,
     /// How long a voter may be lost for good before it is replaced: its node is back with another disk, or is no longer
-    /// a member. This is short because, of three voters, the next disk to fail would take the majority.
+    /// a member. This is short because, with three voters, one more failed disk would cost the majority.
     pub disk_grace: Duration,
     /// How long a voter may be away after an orderly stop before it is replaced.
     pub stop_grace: Duration,
-    /// Delay before the votes of stopping voters are handed over, when the remaining voters are no majority. A
+    /// Delay before the votes of stopping voters are handed over, when the remaining voters are not a majority. A
     /// restarted node needs this time to announce its return.
     pub departure_grace: Duration,
     /// How long stopping voters wait for successors to receive the log and take over their votes. After that, they are

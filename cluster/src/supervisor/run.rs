@@ -68,8 +68,8 @@ pub struct Supervisor {
     rules: Arc<Rules>,
     memory: Arc<Mutex<Observations>>,
     mode: watch::Sender<Mode>,
-    /// Whether the node drains. The lock is held while the node announces its return, so that this cannot overtake the
-    /// announcement of its departure.
+    /// Whether the node is draining. The lock is held while the node proposes to rejoin, so that this proposal cannot
+    /// be committed after the proposal to leave.
     draining: Arc<Draining>,
     failed: watch::Sender<Option<&'static str>>,
     tasks: Vec<AbortHandle>,
@@ -170,7 +170,7 @@ impl Supervisor {
         self.mode.send_replace(mode);
     }
 
-    /// Stops the announcement of this node's return.
+    /// Marks the node as draining, which stops its proposals to rejoin.
     pub(super) async fn begin_drain(&self) {
         *self.draining.lock().await = true;
     }
@@ -249,7 +249,8 @@ impl Rejoin {
         }
     }
 
-    /// Returns whether the announcement was committed. An earlier departure has then been applied, or never will be.
+    /// Proposes to rejoin, and returns whether the proposal was committed. After that, no departure from before the
+    /// restart can still be applied.
     async fn join(&self, has_failed: &mut bool) -> bool {
         let Some(join) = join_command(self.router.me(), &*self.membership) else { return false };
         let joined = self.proposals.propose(&join, PROPOSE_DEADLINE).await;
@@ -265,7 +266,8 @@ impl Rejoin {
         joined.is_ok()
     }
 
-    /// Returns whether no live node shows a newer map. The map on this disk may date from before the departure.
+    /// Returns whether `map` is as new as any that a live node reports. The map from this node's disk may predate its
+    /// departure.
     fn is_up_to_date(&self, map: &ShardMap) -> bool {
         let peers = self.membership.peers();
         let others = peers.iter().filter(|(name, peer)| *name != self.router.me() && peer.alive());

@@ -16,7 +16,7 @@ pub enum Step {
     HandOver(Epoch),
     /// Propose the end of a move that began under this epoch.
     EndMove(Epoch),
-    /// Release without an upload, because the new owner has fenced it off.
+    /// Release the shard without an upload, because the new owner has fenced off this node's epoch.
     Release,
     /// Release with an upload, because the node stops and no other node takes the shard.
     Close,
@@ -87,8 +87,8 @@ fn step_of_other(
     }
 }
 
-/// Returns the next step for each shard of a node that stops. Only shards that it still owns and has not uploaded are
-/// uploaded.
+/// Returns the next step for each shard of a stopping node. Owned shards that were not handed over are uploaded and
+/// closed; all others are released.
 pub fn closing_steps(
     map: &ShardMap,
     me: &NodeName,

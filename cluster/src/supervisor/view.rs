@@ -37,8 +37,8 @@ pub struct PeerView {
     pub zone: Option<String>,
     /// Relative capacity; 100 is standard.
     pub capacity: u32,
-    /// Whether the node can take shards. This does not mean that it serves all that it owns: a node that waited for
-    /// that would never get its first shard.
+    /// Whether the node can take shards. It need not be serving its shards yet; otherwise a new node would never get
+    /// its first shard.
     pub ready: bool,
     pub draining: bool,
     /// Whether its disk is above the high watermark. The node then keeps its shards but gets no new ones.

@@ -63,7 +63,6 @@ async fn start(node: &str, generation: u64, join: &[SocketAddr]) -> Membership {
     Membership::start(config(node, generation, join), facts(node)).await.unwrap()
 }
 
-/// Waits until a node's peers meet a condition.
 async fn until(node: &Membership, expected: impl Fn(&Peers) -> bool) -> Arc<Peers> {
     let mut peers = node.peers();
     let seen = timeout(PATIENCE, peers.wait_for(|peers| expected(peers))).await;
@@ -73,7 +72,6 @@ async fn until(node: &Membership, expected: impl Fn(&Peers) -> bool) -> Arc<Peer
     }
 }
 
-/// Waits until a node's counters meet a condition.
 async fn until_counted(node: &Membership, expected: impl Fn(&Counters) -> bool) {
     let mut peers = node.peers();
     let counted = timeout(PATIENCE, async {

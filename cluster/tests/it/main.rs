@@ -1,4 +1,3 @@
-//! Tests of the crate's public interface.
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 mod consensus;

@@ -71,7 +71,8 @@ fn assert_balanced(input: &Input) {
     }
 }
 
-/// Checks that every node owns its share within a quarter, or within the largest shard if that is more.
+/// Checks that every node's owned weight differs from its share by at most 25%, or by the largest shard if that is
+/// more.
 fn assert_owners_balanced(input: &Input) {
     let mut owned: BTreeMap<&NodeName, u64> = input.nodes.keys().map(|name| (name, 0)).collect();
     for shard in &input.shards {
@@ -251,7 +252,7 @@ fn a_pin_holds() {
     let [change] = plan.changes.as_slice() else { panic!("{plan:?}") };
     assert_eq!((&change.owner, change.reason), (&name(2), Reason::Pinned));
     apply(&mut input, &plan);
-    // The pin holds even if the node has too much.
+    // The pin holds even if the node is overloaded.
     for shard in &mut input.shards {
         shard.owner = Some(name(2));
         shard.pin = Some(name(2));

@@ -70,7 +70,7 @@ proptest! {
             for (now, before) in map.shards().iter().zip(before.shards()) {
                 let same_owner = now.owner == before.owner;
                 let grown = now.epoch.0 - before.epoch.0;
-                // A command may assign one shard more than once.
+                // A command may assign a shard more than once, so the owner can change and change back.
                 prop_assert!(if same_owner { grown != 1 } else { grown >= 1 }, "{:?}", command);
                 prop_assert!(before.owner.is_none() || now.owner.is_some());
             }

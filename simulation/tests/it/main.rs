@@ -1,4 +1,3 @@
-//! Tests the simulation itself.
 #![allow(clippy::unwrap_used)]
 
 use aeterna_simulation::{regressions, run};

@@ -24,7 +24,6 @@ const SLOW_MOTION: Duration = Duration::from_millis(10);
 const MAX_INTERVALS: u32 = 200;
 /// Length of the measurement, in gossip intervals.
 const MEASURED: u32 = 6;
-/// Number of nodes that are configured as seeds.
 const SEEDS: usize = 3;
 /// A node's load changes once in this many intervals, because the system updates it every five seconds.
 const LOAD_CHANGES: u64 = 10;
@@ -115,7 +114,7 @@ async fn all_know_each_other(nodes: &[Gossiper], interval: Duration) -> Result<(
     bail!("a node knows {known:?} of {} after {MAX_INTERVALS} intervals", nodes.len())
 }
 
-/// Changes the nodes' facts as in one interval of production.
+/// Changes the nodes' facts as much as they would change during one gossip interval in production.
 async fn change_facts(nodes: &mut [Gossiper], round: u64) {
     for (number, node) in (round..).zip(nodes) {
         if number % LOAD_CHANGES == 0 {

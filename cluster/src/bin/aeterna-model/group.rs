@@ -176,7 +176,7 @@ struct Group {
 }
 
 impl Group {
-    /// Lets the first node create the group, and its supervisor add the others.
+    /// Starts a Raft group: the first node creates it, and that node's supervisor adds the other members.
     async fn form(model: Model, folder: &Path) -> Result<Self> {
         let (net, seen) = (Arc::new(FakeNetwork::default()), Arc::new(FakeGossip::default()));
         let mut voters = Vec::new();
@@ -227,7 +227,7 @@ impl Group {
         })
     }
 
-    /// Waits for a condition, and returns the map at that time.
+    /// Waits until a condition holds, and returns the shard map at that time.
     async fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) -> Result<Arc<ShardMap>> {
         let started = Instant::now();
         while !is_so(self) {

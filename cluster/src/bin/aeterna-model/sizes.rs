@@ -1,4 +1,4 @@
-//! Simulated sizes of shards, from those of many repositories.
+//! Simulates shard sizes by summing random repository sizes.
 
 use crate::Model;
 

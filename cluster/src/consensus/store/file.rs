@@ -1,7 +1,7 @@
 //! A redb database whose writes wait for free space when the disk is full.
 //!
-//! A write that finds no room is retried until there is some. To openraft this looks like a slow disk, and the rest of
-//! the node continues to work. After a failed write, redb refuses all access, so the file is closed and reopened. The
+//! A write to a full disk is retried until it succeeds. To openraft this looks like a slow disk, and the rest of the
+//! node continues to work. After a failed write, redb refuses all access, so the file is closed and reopened. The
 //! failed transaction leaves nothing in the database.
 
 use std::fmt;
@@ -22,9 +22,10 @@ type Opener = Box<dyn Fn() -> Result<Database, redb::Error> + Send + Sync>;
 #[derive(Debug)]
 enum FileState {
     Open(Database),
-    /// The file is closed until the disk has room.
+    /// The file is closed until the disk has free space.
     Full,
-    /// Tasks of openraft may run a little longer than the node. They must not write then, nor keep the file locked.
+    /// The store was shut down. openraft's tasks may outlive it briefly, and must neither write nor keep the file
+    /// locked.
     Closed,
 }
 
@@ -32,9 +33,9 @@ pub(super) struct File {
     state: RwLock<FileState>,
     /// Reopens the database. With `None`, a full disk is an error like any other.
     open: Option<Opener>,
-    /// Whether the last write found no room.
+    /// Whether the last write failed because the disk was full.
     is_full: AtomicBool,
-    /// Whether writes fail instead of waiting for room.
+    /// Whether writes fail instead of waiting for free space.
     is_closing: AtomicBool,
 }
 
@@ -48,7 +49,7 @@ impl File {
         self.is_full.load(Ordering::Relaxed)
     }
 
-    /// Runs a transaction, and waits until there is room for it. Blocks the thread. `run` may be called several times;
+    /// Runs a transaction, and retries it while the disk is full. Blocks the thread. `run` may be called several times;
     /// only the last call has an effect.
     pub fn run<T>(
         &self,

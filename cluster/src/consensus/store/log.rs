@@ -1,4 +1,4 @@
-//! Stores the log and the vote.
+//! Stores the Raft log and this node's vote.
 
 use std::fmt::Debug;
 use std::io;

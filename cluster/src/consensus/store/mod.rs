@@ -42,9 +42,8 @@ const CACHE_BYTES: usize = 4 << 20;
 /// Size limit of a value in [`VALUES`]. The largest is a membership.
 const MAX_VALUE_BYTES: usize = 4 << 20;
 
-/// Log entries by index.
 const LOG: TableDefinition<u64, &[u8]> = TableDefinition::new("log");
-/// Single values, under the keys below.
+/// Single values by name; the constants below are the keys.
 const VALUES: TableDefinition<&str, &[u8]> = TableDefinition::new("values");
 
 const IDENTITY: &str = "identity";
@@ -60,7 +59,7 @@ const SNAPSHOT: &str = "snapshot";
 pub(crate) struct Identity {
     pub cluster: Uuid,
     pub raft_id: RaftId,
-    /// How often the disk's group has been recreated.
+    /// How many times the Raft group has been recreated.
     #[serde(default, skip_serializing_if = "crate::consensus::wire::is_first")]
     pub incarnation: u32,
 }
@@ -91,7 +90,7 @@ pub trait DiskScheduler: Send + Sync + fmt::Debug + 'static {
     async fn turn(&self);
 }
 
-/// A handle to the file; clones share it.
+/// A handle to the Raft file. Clones share the file.
 #[derive(Clone, Debug)]
 pub(crate) struct Store {
     file: Arc<File>,
@@ -126,7 +125,7 @@ impl Store {
         Ok(Self::of(File::new(database, None)))
     }
 
-    /// Like [`Self::with`], but reopens the database after its disk was full.
+    /// Like [`Self::with`], but reopens the database after a write to a full disk has failed.
     pub fn with_opener(
         open: impl Fn() -> Result<Database, redb::Error> + Send + Sync + 'static,
     ) -> Result<Self, redb::Error> {
@@ -144,7 +143,7 @@ impl Store {
         Self { pace: Some(pace), ..self }
     }
 
-    /// Returns the disk's identity, after setting it to `new` if there is none.
+    /// Returns the stored identity. If there is none, stores `new` first.
     pub async fn identity(&self, new: Identity) -> Result<Identity, StoreError> {
         if let Some(identity) = self.get(IDENTITY).await? {
             return Ok(identity);
@@ -157,7 +156,7 @@ impl Store {
         self.get(IDENTITY).await
     }
 
-    /// Changes the incarnation of the group that the disk belongs to.
+    /// Stores the incarnation of the Raft group that this node belongs to.
     pub async fn adopt(&self, incarnation: u32) -> Result<(), StoreError> {
         match self.known_identity().await? {
             Some(identity) => self.put(IDENTITY, &Identity { incarnation, ..identity }).await,
@@ -241,8 +240,8 @@ impl Store {
     }
 }
 
-/// Creates the file under a temporary name first. A file that a crash or a full disk left incomplete could never be
-/// opened.
+/// Creates the Raft file under a temporary name and then renames it, because a file that a crash or a full disk left
+/// incomplete could never be opened.
 fn make(file: &Path) -> Result<(), redb::Error> {
     let partial = file.with_extension("partial");
     match fs::remove_file(&partial) {

@@ -11,7 +11,7 @@ use crate::consensus::limits::MAX_SNAPSHOT_BYTES;
 use crate::consensus::store::state_machine::SnapshotData;
 use crate::consensus::types::{SnapshotMeta, Vote};
 
-/// Temporary folder for the new file.
+/// Temporary folder in which [`Store::replace`] writes the new Raft file.
 const NEW_FOLDER: &str = "anew";
 
 /// Returns the backup name for the Raft file that `incarnation` replaces.
@@ -35,7 +35,7 @@ impl Store {
     }
 
     /// Replaces the folder's file with one that only has a snapshot, and keeps the old file under another name. After a
-    /// crash, the folder has one or the other.
+    /// crash, the folder has either the old or the new file.
     pub async fn replace(
         folder: &Path,
         identity: Identity,

@@ -26,7 +26,7 @@ pub(crate) struct SnapshotData {
     pub map: Option<ShardMap>,
 }
 
-/// The map, as shown to the rest of the node.
+/// The shard map as the rest of the node sees it.
 #[derive(Clone, Debug)]
 pub(crate) struct PublishedMap {
     /// Whether the log has created the map. Before that, `map` is empty.
@@ -73,7 +73,6 @@ impl StateMachine {
         Ok(machine)
     }
 
-    /// Returns the last applied entry, the membership and the map.
     pub fn into_parts(self) -> (Option<LogId>, Membership, Option<Arc<ShardMap>>) {
         let AppliedState { applied, membership, map } = self.state;
         (applied, membership, map)

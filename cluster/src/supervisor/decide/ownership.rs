@@ -11,8 +11,8 @@ use crate::supervisor::view::PeerView;
 /// Keeps a command well below its size limit, even with the longest names.
 const ASSIGNMENTS_AT_ONCE: usize = 1_024;
 
-/// Maximum number of shards that move for balance at once. The number is small, so that all copies can run concurrently
-/// and little work is wasted if the cluster changes meanwhile.
+/// Maximum number of shards that rebalancing moves at once. The number is small, so that all copies can run
+/// concurrently and little work is wasted if the cluster changes meanwhile.
 const BALANCED_AT_ONCE: usize = 8;
 
 type Nodes = BTreeMap<NodeName, Node>;
@@ -78,7 +78,7 @@ pub(super) fn owners(situation: &Situation) -> Vec<Command> {
     commands
 }
 
-/// Returns a few moves for balance. Nodes on probation get no shards.
+/// Returns a plan with a few rebalancing moves. Nodes on probation get no shards.
 fn balance(situation: &Situation, mut nodes: Nodes) -> Plan {
     for (name, node) in &mut nodes {
         let is_steady = situation.memory.is_past_probation(name, situation.now, situation.rules);
@@ -89,7 +89,7 @@ fn balance(situation: &Situation, mut nodes: Nodes) -> Plan {
     placement::rebalance_limited(&input_of(situation, nodes), BALANCED_AT_ONCE)
 }
 
-/// Returns whether every shard has all its holders and each of them may keep it.
+/// Returns whether every shard has the wanted number of holders, and all of them may keep their copies.
 fn is_settled(situation: &Situation, nodes: &Nodes) -> bool {
     let state = |name: &NodeName| nodes.get(name).map(|node| node.state);
     let stays = |name: &NodeName| matches!(state(name), Some(NodeState::Active | NodeState::Full));
@@ -243,8 +243,7 @@ fn is_forming(situation: &Situation) -> bool {
     map.members().len() < rules.expected_nodes || memory.stable_for(*now) < rules.settle
 }
 
-/// Returns whether to look for shards to move for balance: all shards are served, none moves, and the last check is
-/// long ago.
+/// Returns whether a rebalancing check should run: all shards are served, none is moving, and the check is due.
 pub(super) fn is_time_to_balance(situation: &Situation) -> bool {
     let Situation { map, peers, memory, rules, now, .. } = situation;
     if !rules.rebalance || !memory.is_balance_due(*now, rules) {

@@ -4,8 +4,8 @@
 //! could stop at the loss of one more voter, so a replacement gets its vote in the same change that removes the old
 //! voter's.
 //!
-//! Voters that stop in an orderly way keep their votes, because they usually come back. If too few for a majority would
-//! remain, they wait until others have their votes, or until the rest can decide alone.
+//! Voters that stop in an orderly way keep their votes, because they usually come back. If the remaining voters would
+//! not be a majority, the stopping voters wait until they are replaced or removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -83,7 +83,7 @@ impl<'a> VoterState<'a> {
         self.wanted.saturating_sub(self.healthy())
     }
 
-    /// Adds a learner if there are too few for the missing votes.
+    /// Adds a learner if there are fewer learners than missing voters.
     fn add_learner_if_needed(&self) -> Option<Action> {
         if self.is_late || self.ready.len() >= self.needed() {
             return None;
@@ -138,8 +138,8 @@ impl<'a> VoterState<'a> {
         best
     }
 
-    /// Returns the surplus voters: first those that are down, each from the zone with the most voters, and this node
-    /// last.
+    /// Returns the surplus voters to remove. Voters that are down are chosen first, then those in the zone with the
+    /// most voters, and this node last.
     fn surplus(&self, mut voters: BTreeSet<RaftId>) -> Vec<RaftId> {
         let Situation { raft, map, .. } = self.situation;
         let mut surplus = Vec::new();
@@ -260,7 +260,7 @@ fn is_lost(situation: &Situation, id: RaftId, name: &NodeName) -> bool {
     let grace = match peer.map(|peer| peer.liveness) {
         _ if is_gone => rules.disk_grace,
         Some(Liveness::Left) => rules.stop_grace,
-        // The node was drained but continues to run. After a restart it would soon announce its return.
+        // Either an operator drained the running node, or it has just restarted and will soon propose to rejoin.
         Some(Liveness::Alive) if is_leaving => rules.return_grace,
         _ => rules.voter_grace,
     };

@@ -29,7 +29,7 @@ async fn nothing_acknowledged_is_lost_when_voters_restart_at_any_moment() {
         let victim = if round % 2 == 0 { group.leader().await } else { round % 3 };
         let before = acknowledged.load(Ordering::SeqCst);
         group.restart(victim).await;
-        // Wait for at least one command in each round, so that each restart meets another state.
+        // Wait for at least one command in each round, so that each restart happens in a different state.
         let leader = group.leader().await;
         group.wait_for_map(leader, |map| capacity(map, 0) > Some(before)).await;
         assert!(capacity(&group.node(leader).map(), 0) >= Some(before));

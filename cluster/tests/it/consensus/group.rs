@@ -24,7 +24,6 @@ pub const SHARDS: u32 = 8;
 /// Longer than any wait of a passing test, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(90);
 
-/// Waits for a future, and fails after [`PATIENCE`].
 pub async fn with_timeout<F: Future>(what: &str, future: F) -> F::Output {
     timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("{what}: not within {PATIENCE:?}"))
 }
@@ -227,7 +226,6 @@ impl Group {
         self.node(number).raft_id()
     }
 
-    /// Returns the numbers of the running nodes.
     pub fn numbers(&self) -> Vec<usize> {
         self.nodes.lock().unwrap().keys().copied().collect()
     }

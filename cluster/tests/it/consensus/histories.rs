@@ -23,7 +23,7 @@ struct History {
 }
 
 impl History {
-    /// Records a map that a node showed after one of version `before`.
+    /// Records a node's map. `before` is the version of that node's previous map.
     fn saw(&mut self, map: Arc<ShardMap>, before: u64) {
         assert!(map.version() >= before, "a node goes back");
         let known = self.maps.entry(map.version()).or_insert_with(|| map.clone());

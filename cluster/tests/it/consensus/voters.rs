@@ -123,7 +123,7 @@ async fn a_removed_member_stops_campaigning() {
     group.heal();
     let before = group.status(gone, |status| status.removed).await;
     assert_ne!(before.role, Role::Leader);
-    // There is no event for the absence of elections, so the test sleeps. An election may have begun just before.
+    // No event signals that elections have stopped, so the test sleeps until an election that has just begun is over.
     tokio::time::sleep(group.config(gone).election.1 * 6).await;
     let after = group.node(gone).status();
     assert!(after.term <= before.term + 1, "{before:?} {after:?}");

@@ -1,4 +1,4 @@
-//! Simulates shards, which only have a number of writes, and a cold storage with fences.
+//! Simulates shards, whose only content is a count of writes, and a cold storage with fences.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

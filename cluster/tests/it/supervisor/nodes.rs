@@ -334,7 +334,6 @@ impl Nodes {
         mine.map(|(number, _)| number).collect()
     }
 
-    /// Waits until a condition is true, and fails after [`PATIENCE`].
     pub async fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
         let waited = timeout(PATIENCE, async {
             while !is_so(self) {
@@ -356,7 +355,6 @@ impl Nodes {
     }
 }
 
-/// Waits for a future, and fails after [`PATIENCE`].
 pub async fn with_timeout<F: Future>(what: &str, future: F) -> F::Output {
     timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("not within {PATIENCE:?}: {what}"))
 }

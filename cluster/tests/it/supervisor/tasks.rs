@@ -57,12 +57,12 @@ async fn a_node_serves_the_shards_it_owns() {
     fake.assign(2, 0);
     let node = start(fake, |host| host);
     node.until("two are served", |node| node.serves(&[(0, 1), (2, 1)])).await;
-    // One shard is lost and another assigned within one or two changes of the map.
+    // The node loses one shard and gets another, and may see both changes at once.
     node.fake.assign(0, 1);
     node.fake.assign(1, 0);
     node.until("others are served", |node| node.serves(&[(1, 2), (2, 1)])).await;
     assert!(node.events().contains(&Event::Released(ShardId(0), false)));
-    // The shard is lost and assigned again between two checks.
+    // The node loses a shard and gets it back between two checks.
     node.fake.assign(2, 1);
     node.fake.assign(2, 0);
     node.until("again under a new epoch", |node| node.serves(&[(1, 2), (2, 3)])).await;
@@ -298,7 +298,7 @@ async fn a_drain_ends_at_its_deadline() {
     fake.assign(1, 0);
     let node = start(fake, |host| host);
     node.until("two are served", |node| node.host.serving().len() == 2).await;
-    // The leader does not react.
+    // The leader never moves the shards, so the drain runs into its deadline.
     let since = Instant::now();
     let drained = node.supervisor.drain(Duration::from_secs(20)).await;
     assert_eq!(since.elapsed(), Duration::from_secs(20));

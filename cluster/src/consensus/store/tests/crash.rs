@@ -50,7 +50,8 @@ impl SnapshotData {
         last.map_or(0, |last| last.index + 1)
     }
 
-    /// Carries out a step on a store. Returns the expected content and the store's result.
+    /// Carries out a step on a store. Returns the content that the store should have afterwards, and the result of the
+    /// call.
     async fn step(&self, step: &Step, store: &mut Store) -> (Self, Result<(), StorageError>) {
         let mut after = self.clone();
         let done = match step {

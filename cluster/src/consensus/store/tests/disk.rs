@@ -26,7 +26,7 @@ pub struct Disk {
     pending: Vec<Write>,
     /// Number of writes and syncs until the power is lost; `None` for never.
     pub left: Option<usize>,
-    /// Whether all writes fail for lack of room.
+    /// Whether all writes fail as on a full disk.
     pub full: bool,
 }
 
@@ -68,8 +68,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Returns the content after a loss of power. It includes some of the unsynced writes, and only parts of some of
-    /// these.
+    /// Returns the content after a loss of power. Each unsynced write is lost, torn or kept.
     pub fn after_loss(&self, mut luck: u64) -> Vec<u8> {
         let mut image = self.durable.clone();
         let mut next = || {

@@ -95,7 +95,7 @@ async fn a_full_disk_is_waited_for() {
     assert!(node.status().is_leader());
     assert_eq!(node.propose(join(3)).await, Ok(vec![Ok(())]));
 
-    // A node that stops does not wait for room, and loses no acknowledged change.
+    // A node that stops does not wait for free space, and loses no acknowledged change.
     disk.disk().full = true;
     let late = node.propose(join(4)).await;
     assert!(matches!(late, Err(ProposeError::Timeout { .. })), "{late:?}");

@@ -1,5 +1,3 @@
-//! Tests of the Raft group's store.
-
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 mod crash;

@@ -14,7 +14,7 @@ impl TestCluster {
     }
 
     /// Carries out all decisions and simulates the nodes: each serves what it owns, and moves end. Returns how many
-    /// shards changed owners. Many move at once only if a node leaves.
+    /// shards changed owners. Checks that many shards move at once only if a node leaves.
     fn pass_by(&mut self, time: Duration) -> usize {
         let (end, mut moves) = (self.now + time, 0);
         while self.now < end {
@@ -71,7 +71,7 @@ fn a_new_node_gets_its_share_when_it_has_run_for_a_while() {
     let mut world = TestCluster::balancing(5, 60, 1);
     world.hear(5);
     assert_eq!(world.pass_by(secs(29)), 0);
-    // No other node has over a quarter more than its share, but the new one has too little.
+    // No other node exceeds 125% of its share, but the new node is below its minimum.
     assert_eq!(world.pass_by(secs(15)), 8);
     assert_eq!(world.owned(5).len(), 8);
     assert_eq!(world.pass_by(secs(300)), 0);

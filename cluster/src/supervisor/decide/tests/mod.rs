@@ -236,7 +236,7 @@ fn new_nodes_join_without_taking_shards() {
     world.peers.get_mut(&name(1)).unwrap().capacity = 50;
     let changed = Command::Join { node: name(1), zone: Some("b".to_owned()), capacity: 50 };
     assert_eq!(world.run(secs(60)), [Action::Propose(changed)]);
-    // Nodes that are not ready or drain do not join.
+    // Nodes that are draining or not ready do not join.
     world.hear(2);
     world.peers.get_mut(&name(2)).unwrap().ready = false;
     world.hear(3);
@@ -337,7 +337,7 @@ fn a_flapping_node_causes_only_one_copy() {
         assert_eq!(world.run(secs(8)), []);
     }
     assert_eq!(assigned, 1);
-    // Soon after its return, the node gets no shards of another node that dies; later it does.
+    // A node that has just returned gets none of a dead node's shards; after the grace period it does.
     world.silence(2);
     world.run(secs(12));
     assert!(world.owned(1).is_empty());
@@ -432,7 +432,7 @@ fn departed_members_are_removed() {
 fn the_owner_reports_the_size_of_a_shard() {
     let mut world = TestCluster::settled(3, 2);
     let owner = world.map.shard(ShardId(0)).unwrap().owner.clone().unwrap();
-    // Former owners sort both before and after the owner.
+    // Other nodes report outdated sizes, and their names sort both before and after the owner's.
     for (name, peer) in &mut world.peers {
         let bytes = if *name == owner { 100 } else { 7 };
         peer.shard_bytes = [(ShardId(0), bytes)].into();

@@ -1,5 +1,3 @@
-//! Tests which nodes vote.
-
 use super::*;
 
 fn votes(add: &[u64], remove: &[u64]) -> Action {
@@ -224,9 +222,9 @@ fn voters_that_stop_together_hand_over_their_votes_where_too_few_stay() {
         // The leader stops as well.
         (5, &[0, 1], &[102, 103, 104]),
         (2, &[0], &[101]),
-        // An even number of voters would be no better, so a stopping one stays.
+        // Two voters would tolerate no failure either, so one stopping voter keeps its vote.
         (5, &[0, 1, 2], &[100, 103, 104]),
-        // No node stays, so all return with their votes.
+        // All nodes stop, so all keep their votes.
         (3, &[0, 1, 2], &[100, 101, 102]),
     ] {
         let mut world = TestCluster::settled(nodes, 8);
@@ -267,7 +265,7 @@ fn a_voter_that_stopped_in_order_is_replaced_after_a_minute() {
 fn a_drained_node_that_keeps_running_loses_its_vote() {
     let mut world = TestCluster::settled(4, 8);
     world.map.apply(Command::Leave { node: name(1) });
-    // A node that is back from a restart seems to leave until it has announced its return.
+    // A restarted node is still marked as leaving until it has rejoined.
     assert_eq!(changes(&world.run(secs(25))), [] as [&Action; 0]);
     assert_eq!(changes(&world.run(secs(10))), [&votes(&[103], &[101])]);
 }
