@@ -13,11 +13,11 @@ use crate::history::{Entry, FoundFiles, History, Push, Span};
 /// Text that clients search for. Only the files of [`files_of`] contain it.
 pub(crate) const MARK: &str = "chaosmark";
 /// Number of file names that commits rotate through: each commit adds one of these files and deletes another.
-const TURNS: u32 = 3;
+const ROTATING_FILES: u32 = 3;
 /// Lines of random text that give a repository a realistic size.
 const BALLAST_LINES: u64 = 1500;
 /// One repository in this many has twice the text.
-const LARGE_OF: u64 = 12;
+const LARGE_ONE_IN: u64 = 12;
 /// Size above which repositories are indexed in parts. It is between the sizes of a normal and a large repository.
 pub(crate) const PART_BYTES: u64 = 75_000;
 
@@ -36,13 +36,13 @@ pub(crate) struct Remote {
 pub(crate) fn files_of(repository: &str, number: u32) -> BTreeMap<String, String> {
     let text = format!("{MARK} {repository} {number}\n");
     let names = ["first.txt".to_owned(), "z/last.txt".to_owned()];
-    let turns = (1..=number).rev().take(TURNS as usize - 1);
+    let turns = (1..=number).rev().take(ROTATING_FILES as usize - 1);
     let turns = turns.map(|number| (turn(number), format!("{MARK} {repository} turn {number}\n")));
     names.map(|name| (name, text.clone())).into_iter().chain(turns).collect()
 }
 
 fn turn(number: u32) -> String {
-    format!("turn/{}.txt", number % TURNS)
+    format!("turn/{}.txt", number % ROTATING_FILES)
 }
 
 /// Identifies the commit whose files a search has found, if they are exactly those of one commit.
@@ -81,7 +81,7 @@ impl Remote {
         let line = |random: &mut Random| {
             format!("{:016x} {:016x}\n", random.below(u64::MAX), random.below(u64::MAX))
         };
-        let is_large = random.below(LARGE_OF) == 0;
+        let is_large = random.below(LARGE_ONE_IN) == 0;
         for name in ["ballast.txt", "more.txt"].iter().take(1 + usize::from(is_large)) {
             let ballast: String = (0..BALLAST_LINES).map(|_| line(random)).collect();
             fs::write(remote.folder.join(name), ballast)?;
@@ -97,7 +97,7 @@ impl Remote {
     pub(crate) fn push(&mut self, history: &History) -> Result<()> {
         let number = self.newest + 1;
         let wanted = files_of(&self.name, number);
-        for turn in (0..TURNS).map(turn).filter(|turn| !wanted.contains_key(turn)) {
+        for turn in (0..ROTATING_FILES).map(turn).filter(|turn| !wanted.contains_key(turn)) {
             match fs::remove_file(self.folder.join(turn)) {
                 Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                     return Err(error.into());

@@ -22,12 +22,12 @@ use crate::{Options, final_requests, network, observer, report};
 const SEARCHERS: usize = 3;
 const WRITERS: usize = 2;
 /// Time limit for the cluster to settle after a fault has been undone.
-const BOUND: Duration = Duration::from_secs(90);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 /// Maximum age in microseconds of a complete answer from a copy. A copy reports after ten seconds that it is behind;
 /// the other two seconds allow for delays in measuring.
 const STALENESS_OF_COPIES: u64 = 12_000_000;
 /// Environment variables that are passed on to the nodes.
-const PASSED_ON: [&str; 8] = [
+const INHERITED_VARIABLES: [&str; 8] = [
     "DATABASE_URL",
     "COLD_STORAGE_PROVIDER",
     "COLD_STORAGE_BUCKET",
@@ -60,7 +60,7 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
     let store = Server::new("the object store", options.store, options.store_pid.clone());
     let testbed = Testbed::new(&plan, database, store)?;
     println!("{} nodes, {} shards, {} a shard", plan.nodes, SHARDS, plan.replicas);
-    testbed.start(BOUND).context("the cluster does not start")?;
+    testbed.start(SETTLE_TIMEOUT).context("the cluster does not start")?;
     println!("{} started", clock(testbed.history.now()));
     let broken = work(&testbed, options, &folder);
     if let Err(error) = &broken {
@@ -84,7 +84,7 @@ fn plan(options: &Options, folder: &Path) -> Result<Plan> {
     fs::hard_link(&options.program, &program)
         .or_else(|_| fs::copy(&options.program, &program).map(drop))
         .with_context(|| format!("no program {}", options.program.display()))?;
-    let servers = PASSED_ON.iter().filter_map(|name| {
+    let servers = INHERITED_VARIABLES.iter().filter_map(|name| {
         let value = std::env::var(name).ok()?;
         Some(((*name).to_owned(), value))
     });
@@ -128,7 +128,7 @@ fn work(testbed: &Arc<Testbed>, options: &Options, folder: &Path) -> Result<()> 
         }
         broken.map_err(|_| anyhow!("whoever breaks panicked"))?.map(|()| all)
     })?;
-    testbed.settle(BOUND)?;
+    testbed.settle(SETTLE_TIMEOUT)?;
     println!("{} the judge asks", clock(testbed.history.now()));
     final_requests::request_final_state(testbed, &left.remotes, &left.gone);
     Ok(())
@@ -143,7 +143,7 @@ fn inject_faults(testbed: &Testbed, options: &Options) -> Result<()> {
         }
         let (begun, kind) = (clock(testbed.history.now()), step.kind.name());
         println!("{begun} {number:>3} {kind}");
-        let fault = faults::inject(testbed, number, step, BOUND)?;
+        let fault = faults::inject(testbed, number, step, SETTLE_TIMEOUT)?;
         println!("{}     {}", clock(fault.settled), fault.detail);
         testbed.history.add(Entry::Fault(fault));
     }

@@ -28,7 +28,7 @@ pub const MAX_MAP_BYTES: usize = MAX_SHARDS as usize * 1024;
 const CHANGE_BITS: u32 = 32;
 /// Amount that is added to all epochs when the Raft group is recreated. The lost nodes may have committed changes of
 /// owners that no surviving node knows; the gap keeps those epochs below the new ones.
-const EPOCHS_LEFT_OUT: u64 = 1_000;
+const RECOVERY_EPOCH_GAP: u64 = 1_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardMap {
@@ -177,7 +177,7 @@ impl ShardMap {
         self.version = u64::from(incarnation) << CHANGE_BITS;
         for (number, shard) in (0u32..).map(ShardId).zip(&mut self.shards) {
             let known = known.get(&number).copied().unwrap_or_default().max(shard.epoch);
-            shard.epoch = Epoch(known.0.saturating_add(EPOCHS_LEFT_OUT));
+            shard.epoch = Epoch(known.0.saturating_add(RECOVERY_EPOCH_GAP));
             shard.moving_to = None;
             shard.copied = false;
         }

@@ -5,11 +5,11 @@ use aeterna_index::fuzzing;
 use libfuzzer_sys::fuzz_target;
 
 /// Input limit in bytes, larger than a unit.
-const MOST: usize = 64 << 10;
+const MAX_INPUT_BYTES: usize = 64 << 10;
 
 fuzz_target!(|input: (u8, &[u8], &[u8], &[u8], Vec<u32>, u16)| {
     let (choice, first, second, third, numbers, units) = input;
-    if first.len().max(second.len()).max(third.len()) > MOST || numbers.len() > 64 {
+    if first.len().max(second.len()).max(third.len()) > MAX_INPUT_BYTES || numbers.len() > 64 {
         return;
     }
     match choice % 5 {

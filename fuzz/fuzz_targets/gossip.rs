@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 const NOW: Duration = Duration::from_secs(1_795_219_200);
 /// Input limit in bytes, larger than a datagram.
-const MOST: usize = 64 << 10;
+const MAX_INPUT_BYTES: usize = 64 << 10;
 
 fn keys() -> ClusterKeys {
     let current = ClusterKey::new(&[7; 32]).expect("it is long enough");
@@ -65,7 +65,7 @@ fn messages(hostile: &[u8]) {
 fuzz_target!(|input: (Vec<u8>, Vec<u8>, Vec<(u16, u8)>, Vec<(String, String)>)| {
     let (message, hostile, flips, entries) = input;
     messages(&message);
-    if message.len().max(hostile.len()) <= MOST {
+    if message.len().max(hostile.len()) <= MAX_INPUT_BYTES {
         packets(&message, &hostile, &flips);
     }
     values(&entries);

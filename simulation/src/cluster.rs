@@ -209,12 +209,12 @@ impl Cluster {
 
     fn start(&mut self, number: usize) -> anyhow::Result<()> {
         let election = self.rng.millis(600, 1_200);
-        let place = &mut self.slots[number];
-        let machine = &mut place.machine;
+        let slot = &mut self.slots[number];
+        let machine = &mut slot.machine;
         machine.generation += 1;
         // A node discards the Raft state of an earlier group.
-        if place.group < self.recoveries {
-            (place.group, machine.disk) = (self.recoveries, Disk::default());
+        if slot.group < self.recoveries {
+            (slot.group, machine.disk) = (self.recoveries, Disk::default());
         }
         let (generation, latency) = (machine.generation, Arc::clone(&machine.latency));
         self.checker.log(|| format!("node {number} starts, life {generation}"));
@@ -226,7 +226,7 @@ impl Cluster {
             latency,
             incarnation: self.recoveries,
             folder: machine.folder.clone(),
-            known: Arc::clone(&place.known),
+            known: Arc::clone(&slot.known),
             election,
             packets: machine.link.listen(),
             link: Arc::clone(&machine.link),
@@ -239,7 +239,7 @@ impl Cluster {
             ),
             checker: Arc::clone(&self.checker),
         };
-        machine.start(node::run(setup, Arc::clone(&place.process)))
+        machine.start(node::run(setup, Arc::clone(&slot.process)))
     }
 
     /// Cuts a node's power for some time, and erases its disks if `with_disks` is set.
@@ -247,15 +247,15 @@ impl Cluster {
     /// # Errors
     /// When the real machine cannot continue the simulation.
     pub fn crash(&mut self, number: usize, down: Duration, with_disks: bool) -> anyhow::Result<()> {
-        let place = &mut self.slots[number];
-        place.machine.crash(self.now + down);
-        (place.maps, place.ending) = (None, None);
-        let process = place.process.lock().take();
+        let slot = &mut self.slots[number];
+        slot.machine.crash(self.now + down);
+        (slot.maps, slot.ending) = (None, None);
+        let process = slot.process.lock().take();
         drop(process);
         if with_disks {
-            place.machine.lose_disks()?;
+            slot.machine.lose_disks()?;
             let token = self.rng.next_u64();
-            *place.known.lock() = KnownClaim { token, claim: None };
+            *slot.known.lock() = KnownClaim { token, claim: None };
         }
         Ok(())
     }
@@ -263,13 +263,13 @@ impl Cluster {
     /// Recreates the Raft group from a node, as an operator would after the loss of a majority.
     pub fn recover(&mut self, number: usize) -> anyhow::Result<()> {
         self.crash(number, RESTART, false)?;
-        let place = &self.slots[number];
-        let claim = place.known.lock().claim.clone();
+        let slot = &self.slots[number];
+        let claim = slot.known.lock().claim.clone();
         let newest_map = self.running_nodes().into_iter().map(|(_, process)| process.router.map());
         let name = network::host_name(number);
         let survivor = Survivor {
             node: RaftNode { name: name.parse()?, address: name.clone() },
-            disk: place.machine.disk.clone(),
+            disk: slot.machine.disk.clone(),
             claim: claim.context("the node knows no cluster")?,
             newest_map: newest_map.max_by_key(|map| map.version()),
             number: self.recoveries + 1,
@@ -279,23 +279,23 @@ impl Cluster {
         let disk = survivor.recover()?;
         self.recoveries += 1;
         self.checker.log(|| format!("{name} makes the Raft group anew"));
-        let place = &mut self.slots[number];
-        (place.machine.disk, place.group) = (disk, self.recoveries);
+        let slot = &mut self.slots[number];
+        (slot.machine.disk, slot.group) = (disk, self.recoveries);
         Ok(())
     }
 
     /// Asks a node to stop, and starts it again some time after that.
     pub fn end(&mut self, number: usize, down: Duration) {
-        let place = &mut self.slots[number];
-        if let Some(process) = cloned(&place.process) {
+        let slot = &mut self.slots[number];
+        if let Some(process) = cloned(&slot.process) {
             process.ending.ask();
-            place.ending = Some(down);
+            slot.ending = Some(down);
         }
     }
 
     pub fn running_nodes(&self) -> Vec<(usize, RunningNode)> {
         let processes = self.slots.iter().enumerate();
-        processes.filter_map(|(number, place)| Some((number, cloned(&place.process)?))).collect()
+        processes.filter_map(|(number, slot)| Some((number, cloned(&slot.process)?))).collect()
     }
 
     fn check_invariants(&mut self) {
@@ -305,20 +305,20 @@ impl Cluster {
             }
             let name = network::host_name(number);
             let maps = [process.router.map(), process.consensus.map()];
-            let place = &mut self.slots[number];
+            let slot = &mut self.slots[number];
             for (at, map) in maps.iter().enumerate() {
-                if place.maps.as_ref().is_none_or(|seen| !Arc::ptr_eq(&seen[at], map)) {
+                if slot.maps.as_ref().is_none_or(|seen| !Arc::ptr_eq(&seen[at], map)) {
                     self.checker.observe_map(&name, map);
                 }
             }
-            if let Some([older, _]) = &place.maps
+            if let Some([older, _]) = &slot.maps
                 && older.version() > maps[0].version()
             {
                 self.checker.fail(format!("{name} goes by an older shard map than before"));
             }
-            place.maps = Some(maps);
+            slot.maps = Some(maps);
             let status = process.consensus.status();
-            place.term = status.term;
+            slot.term = status.term;
             if status.is_leader() {
                 self.checker.observe_leader(status.term, status.raft_id.0);
             }
@@ -338,7 +338,7 @@ impl Cluster {
         if processes.len() < self.slots.len() {
             return Some("not all nodes take part".to_owned());
         }
-        if self.slots.iter().any(|place| place.ending.is_some()) {
+        if self.slots.iter().any(|slot| slot.ending.is_some()) {
             return Some("a node has not ended".to_owned());
         }
         if self.clients.are_busy() {

@@ -190,8 +190,8 @@ fn lose_majority(cluster: &mut Cluster, rng: &mut Random) -> anyhow::Result<()> 
 }
 
 fn return_all(cluster: &mut Cluster) {
-    for place in &mut cluster.slots {
-        if let MachineState::Down { until } = &mut place.machine.state {
+    for slot in &mut cluster.slots {
+        if let MachineState::Down { until } = &mut slot.machine.state {
             *until = cluster.now;
         }
     }
@@ -284,13 +284,13 @@ impl FaultInjector {
 
     fn crash_at_votes(&mut self, cluster: &mut Cluster) -> anyhow::Result<()> {
         let Some((node, left, term)) = self.at_votes else { return Ok(()) };
-        let place = &cluster.slots[node];
-        if !place.machine.is_running() || place.term <= term || left == 0 {
+        let slot = &cluster.slots[node];
+        if !slot.machine.is_running() || slot.term <= term || left == 0 {
             return Ok(());
         }
-        let term = place.term;
+        let term = slot.term;
         let leads =
-            cloned(&place.process).is_some_and(|process| process.consensus.status().is_leader());
+            cloned(&slot.process).is_some_and(|process| process.consensus.status().is_leader());
         if leads {
             self.at_votes = Some((node, left, term));
         } else {
@@ -305,11 +305,11 @@ impl FaultInjector {
     fn pause_at_work(&mut self, cluster: &mut Cluster) {
         let Some(node) = self.at_work else { return };
         let now = cluster.now;
-        let place = &mut cluster.slots[node];
-        let is_at_work = cloned(&place.process).is_some_and(|process| process.host.is_at_work());
-        if place.machine.is_running() && is_at_work {
+        let slot = &mut cluster.slots[node];
+        let is_at_work = cloned(&slot.process).is_some_and(|process| process.host.is_at_work());
+        if slot.machine.is_running() && is_at_work {
             let lasts = HEARTBEAT_TIMEOUT + self.rng.millis(1_000, 5_000);
-            place.machine.pause(now, now + lasts);
+            slot.machine.pause(now, now + lasts);
             cluster.checker.log(|| format!("node {node} is paused at work for {lasts:?}"));
             self.at_work = None;
         }
@@ -323,15 +323,15 @@ impl FaultInjector {
         for node in 0..cluster.slots.len() {
             each_other(cluster, node, |network, one, other| network.repair(one, other));
         }
-        for place in &mut cluster.slots {
-            match &mut place.machine.state {
+        for slot in &mut cluster.slots {
+            match &mut slot.machine.state {
                 MachineState::Running => {}
                 MachineState::Down { until } | MachineState::Paused { until, .. } => {
                     *until = cluster.now
                 }
             }
             // Nodes that were asked to stop still stop, but restart immediately.
-            place.ending = place.ending.map(|_| Duration::ZERO);
+            slot.ending = slot.ending.map(|_| Duration::ZERO);
         }
     }
 }

@@ -244,13 +244,13 @@ impl Fault<'_> {
         node.signal(Signal::SIGTERM)?;
         let after = self.random.below(600);
         // The node may finish its drain before it is killed.
-        let is_through = node.wait(Duration::from_millis(after))?.is_some();
-        if !is_through {
+        let has_exited = node.wait(Duration::from_millis(after))?.is_some();
+        if !has_exited {
             node.kill()?;
         }
         self.wait();
         node.start()?;
-        let when = if is_through { "had ended before" } else { "killed" };
+        let when = if has_exited { "had ended before" } else { "killed" };
         Ok(Injected::new(
             format!("{} asked to stop, {when} {after} ms later", node.name),
             &[victim],

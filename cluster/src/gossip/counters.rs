@@ -54,7 +54,7 @@ impl AtomicCounters {
     pub fn refused(&self, reason: Rejection, from: SocketAddr) {
         let (count, throttle) = &self.refused[reason as usize];
         let count = add(count, 1);
-        if throttle.now() {
+        if throttle.allow() {
             tracing::warn!(%from, count, "gossip packets are refused: {reason}");
         }
         if reason == Rejection::Clock {
@@ -74,7 +74,7 @@ impl AtomicCounters {
 
     pub fn hostile_value(&self, node: &str, error: &dyn std::fmt::Display) {
         let count = add(&self.hostile_values.0, 1);
-        if self.hostile_values.1.now() {
+        if self.hostile_values.1.allow() {
             let node: String = node.escape_debug().take(80).collect();
             tracing::warn!(node, count, "invalid gossip state ignored: {error}");
         }
@@ -82,14 +82,14 @@ impl AtomicCounters {
 
     pub fn overrun(&self) {
         let count = add(&self.overrun.0, 1);
-        if self.overrun.1.now() {
+        if self.overrun.1.allow() {
             tracing::warn!(count, "gossip packets dropped: the receive queue is full");
         }
     }
 
     pub fn send_failed(&self, to: SocketAddr, error: &dyn std::fmt::Display) {
         let count = add(&self.send_failures.0, 1);
-        if self.send_failures.1.now() {
+        if self.send_failures.1.allow() {
             tracing::warn!(%to, count, "gossip cannot be sent: {error}");
         }
     }
@@ -131,7 +131,7 @@ pub(super) struct LogThrottle(Mutex<Option<Instant>>);
 
 impl LogThrottle {
     /// Returns whether a message may be logged now. If so, the next interval starts.
-    pub fn now(&self) -> bool {
+    pub fn allow(&self) -> bool {
         let mut last = self.0.lock();
         let due = last.is_none_or(|last| last.elapsed() >= LOG_EVERY);
         if due {

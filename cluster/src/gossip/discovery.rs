@@ -45,7 +45,7 @@ pub struct SeedResolver {
 impl SeedResolver {
     /// Updates `found` until its receivers are gone.
     pub async fn run(self, found: watch::Sender<SeedAddresses>) {
-        let complaint = LogThrottle::default();
+        let throttle = LogThrottle::default();
         let seed = &self.seed;
         while !found.is_closed() {
             match self.find().await {
@@ -53,7 +53,7 @@ impl SeedResolver {
                     found.insert(seed.to_string(), addresses);
                 }),
                 // The last known addresses are kept: names do not resolve while a name server restarts.
-                Err(error) if complaint.now() => {
+                Err(error) if throttle.allow() => {
                     tracing::warn!(%seed, "cannot resolve a cluster.join address: {error}");
                 }
                 Err(_) => {}

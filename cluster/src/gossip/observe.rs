@@ -81,9 +81,9 @@ pub struct Observer {
     counting: Arc<AtomicCounters>,
     clock: RunningClock,
     /// No node is suspected before its heartbeat is this old.
-    unsuspected: Duration,
+    min_suspicion_age: Duration,
     /// Number of observations so far.
-    look: u64,
+    observations: u64,
     known: HashMap<ChitchatId, TrackedNode>,
     superseded: Option<ChitchatId>,
 }
@@ -120,8 +120,8 @@ impl Observer {
             phi_threshold,
             counting,
             clock: RunningClock { last: None, elapsed: Duration::ZERO, longest },
-            unsuspected: (4 * interval).min(heartbeat_timeout / 2),
-            look: 0,
+            min_suspicion_age: (4 * interval).min(heartbeat_timeout / 2),
+            observations: 0,
             known: HashMap::new(),
             superseded: None,
         }
@@ -140,7 +140,7 @@ impl Observer {
     /// Merges chitchat's current state, and returns all nodes.
     pub fn observe(&mut self, now: Instant, samples: Vec<NodeSample>) -> BTreeMap<NodeName, Peer> {
         let now = self.clock.advance(now);
-        self.look += 1;
+        self.observations += 1;
         let mut known = std::mem::take(&mut self.known);
         let mut peers: BTreeMap<NodeName, (Rank, Peer)> = BTreeMap::new();
         for sample in &samples {
@@ -148,7 +148,7 @@ impl Observer {
                 known.insert(sample.id.clone(), TrackedNode::new(sample, now, &self.counting));
             }
             let Some(known) = known.get_mut(&sample.id) else { continue };
-            known.seen = self.look;
+            known.seen = self.observations;
             known.take(sample, now, &self.counting);
             let Some(peer) = self.peer(sample, known, now) else { continue };
             let rank = Rank::of(&peer);
@@ -156,7 +156,7 @@ impl Observer {
                 peers.insert(peer.name.clone(), (rank, peer));
             }
         }
-        known.retain(|_, known| known.seen == self.look);
+        known.retain(|_, known| known.seen == self.observations);
         self.known = known;
         peers.into_iter().map(|(name, (_, peer))| (name, peer)).collect()
     }
@@ -184,7 +184,7 @@ impl Observer {
             |timeout| heartbeat_age.as_secs_f64() / timeout.as_secs_f64() * self.phi_threshold,
         );
         let improbable = sample.suspected || phi.is_some_and(|phi| phi > self.phi_threshold);
-        let late = heartbeat_age > self.unsuspected && improbable;
+        let late = heartbeat_age > self.min_suspicion_age && improbable;
         Some(Peer {
             name,
             generation: sample.id.generation_id,

@@ -77,7 +77,7 @@ fn next_move_from(planner: &Planner, lists: &ShardLists, from: usize, excess: u6
     let with_copy = with_copy.filter(|next| is_better(planner, *next)).min_by_key(emptiest);
     with_copy.or_else(|| {
         let receivers = by_ownership(planner, |node| planner.is_active(node));
-        receivers.into_iter().find_map(|to| copied(planner, owned, to, excess))
+        receivers.into_iter().find_map(|to| best_copy_move(planner, owned, to, excess))
     })
 }
 
@@ -97,19 +97,19 @@ fn next_move_to(planner: &Planner, lists: &ShardLists, to: usize) -> Option<Move
         let mut donors = donors.filter(|from| *from != to);
         donors.find_map(|from| {
             let near: Vec<usize> = lists.owned[from].iter().copied().filter(is_nearer).collect();
-            copied(planner, &near, to, missing)
+            best_copy_move(planner, &near, to, missing)
         })
     })
 }
 
 /// Returns the shard whose weight is closest to `wanted`, among those that may be copied to a node.
-fn copied(planner: &Planner, shards: &[usize], to: usize, wanted: u64) -> Option<Move> {
-    let may_stand = |shard: usize| {
+fn best_copy_move(planner: &Planner, shards: &[usize], to: usize, wanted: u64) -> Option<Move> {
+    let is_eligible = |shard: usize| {
         let held = &planner.shards[shard];
         held.owner != Some(to) && planner.is_in_other_zone(&held.replicas, to)
     };
     let moves = shards.iter().map(|shard| (*shard, to));
-    let moves = moves.filter(|next| may_stand(next.0) && is_better(planner, *next));
+    let moves = moves.filter(|next| is_eligible(next.0) && is_better(planner, *next));
     moves.min_by_key(|(shard, _)| (distance(planner, *shard, wanted), *shard))
 }
 

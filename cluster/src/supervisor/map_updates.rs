@@ -54,7 +54,7 @@ async fn follow_gossip(
 ) {
     let mut seen = None;
     // When to log the next warning that the map is behind.
-    let mut tell_at = None;
+    let mut warn_at = None;
     let mut ticks = interval(tick);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -63,12 +63,12 @@ async fn follow_gossip(
         if !seen.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, &view)) {
             peers.set_addresses(addresses(&view));
             match pull(router).await {
-                Ok(()) => tell_at = None,
+                Ok(()) => warn_at = None,
                 Err(error) => {
-                    let at = *tell_at.get_or_insert_with(|| Instant::now() + BEHIND_GRACE);
+                    let at = *warn_at.get_or_insert_with(|| Instant::now() + BEHIND_GRACE);
                     if Instant::now() >= at {
                         tracing::warn!(%error, "the shard map is older than that of other nodes");
-                        tell_at = Some(Instant::now() + BEHIND_LOG_INTERVAL);
+                        warn_at = Some(Instant::now() + BEHIND_LOG_INTERVAL);
                     }
                 }
             }

@@ -19,7 +19,7 @@ use crate::sizes::splitmix64;
 /// The gossip interval in production.
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The model's gossip interval is this time multiplied by the number of nodes, and at least [`INTERVAL`].
-const SLOW_MOTION: Duration = Duration::from_millis(10);
+const INTERVAL_PER_NODE: Duration = Duration::from_millis(10);
 /// Maximum number of intervals until all nodes have heard of each other.
 const MAX_INTERVALS: u32 = 200;
 /// Length of the measurement, in gossip intervals.
@@ -38,7 +38,7 @@ struct Gossiper {
 
 /// Returns the mean number of bytes that a node sends in a second, once all nodes have heard of each other.
 pub async fn bytes_per_second(model: Model, shards: &[u64]) -> Result<f64> {
-    let interval = INTERVAL.max(SLOW_MOTION * model.nodes);
+    let interval = INTERVAL.max(INTERVAL_PER_NODE * model.nodes);
     let mut nodes = start(model, shards, interval).await?;
     all_know_each_other(&nodes, interval).await?;
     let before = sent(&nodes);

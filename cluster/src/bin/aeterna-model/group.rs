@@ -228,9 +228,9 @@ impl Group {
     }
 
     /// Waits until a condition holds, and returns the shard map at that time.
-    async fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) -> Result<Arc<ShardMap>> {
+    async fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) -> Result<Arc<ShardMap>> {
         let started = Instant::now();
-        while !is_so(self) {
+        while !condition(self) {
             if started.elapsed() > TIMEOUT {
                 let status = self.voters.first().map(|voter| voter.consensus.status());
                 bail!("not {what} after {TIMEOUT:?}: {status:?}");

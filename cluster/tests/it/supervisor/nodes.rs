@@ -334,9 +334,9 @@ impl Nodes {
         mine.map(|(number, _)| number).collect()
     }
 
-    pub async fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
+    pub async fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
         let waited = timeout(PATIENCE, async {
-            while !is_so(self) {
+            while !condition(self) {
                 sleep(Duration::from_millis(20)).await;
             }
         });

@@ -31,9 +31,9 @@ fn start(fake: Arc<Fake>, host: impl FnOnce(Host) -> Host) -> Node {
 
 impl Node {
     /// Waits until a condition is true. The clock jumps from one timer to the next.
-    async fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
+    async fn until(&self, what: &str, condition: impl Fn(&Self) -> bool) {
         let since = Instant::now();
-        while !is_so(self) {
+        while !condition(self) {
             assert!(since.elapsed() < Duration::from_secs(600), "{what}: {:?}", self.cold.events());
             sleep(Duration::from_millis(10)).await;
         }

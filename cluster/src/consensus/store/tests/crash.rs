@@ -121,7 +121,7 @@ fn steps() -> impl Strategy<Value = Step> {
     ]
 }
 
-async fn lose_power(steps: &[Step], left: usize, luck: u64) -> Result<(), TestCaseError> {
+async fn lose_power(steps: &[Step], left: usize, seed: u64) -> Result<(), TestCaseError> {
     let disk = Shared::default();
     let mut store = disk.open().unwrap();
     disk.disk().left = Some(left);
@@ -135,7 +135,7 @@ async fn lose_power(steps: &[Step], left: usize, luck: u64) -> Result<(), TestCa
         }
         before = after.clone();
     }
-    let image = disk.disk().after_loss(luck);
+    let image = disk.disk().after_loss(seed);
     let mut again = Shared::with(image).open().map_err(|error| {
         TestCaseError::fail(format!("the store cannot be opened again: {error}"))
     })?;
@@ -154,9 +154,9 @@ proptest! {
     fn acknowledged_writes_survive_a_loss_of_power(
         steps in prop::collection::vec(steps(), 1..25),
         left in 0usize..200,
-        luck: u64,
+        seed: u64,
     ) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-        runtime.block_on(lose_power(&steps, left, luck))?;
+        runtime.block_on(lose_power(&steps, left, seed))?;
     }
 }

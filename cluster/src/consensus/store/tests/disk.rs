@@ -69,12 +69,12 @@ impl Disk {
     }
 
     /// Returns the content after a loss of power. Each unsynced write is lost, torn or kept.
-    pub fn after_loss(&self, mut luck: u64) -> Vec<u8> {
+    pub fn after_loss(&self, mut seed: u64) -> Vec<u8> {
         let mut image = self.durable.clone();
         let mut next = || {
             // Knuth's multiplier (TAOCP 2, 3.3.4). Only the upper bits are random enough.
-            luck = luck.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            luck >> 33
+            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            seed >> 33
         };
         for write in &self.pending {
             match (next() % 3, write) {
