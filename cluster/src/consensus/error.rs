@@ -14,7 +14,7 @@ use crate::codec::CodecError;
 pub enum ConsensusError {
     #[error("the Raft group cannot run with these settings: {0}")]
     Settings(String),
-    #[error("the folder of the Raft group, {}: {source}", path.display())]
+    #[error("cannot use the Raft folder {}: {source}", path.display())]
     Folder { path: PathBuf, source: io::Error },
     #[error(
         "the log of the Raft group, {}, cannot be opened: {reason}. If another process of this node \
@@ -24,8 +24,8 @@ pub enum ConsensusError {
     )]
     Open { path: PathBuf, reason: String },
     #[error(
-        "the disk belongs to cluster {found}, and the cold storage to cluster {wanted}: is one of \
-         the two another cluster's?"
+        "the disk belongs to cluster {found}, but cold storage to cluster {wanted}; check the data \
+         folder and the cold storage settings"
     )]
     OtherDisk { found: Uuid, wanted: Uuid },
     /// The message is for another Raft member, which had this node's address before.
@@ -34,14 +34,13 @@ pub enum ConsensusError {
     #[error("a Raft message of cluster {theirs} reached cluster {ours}")]
     OtherCluster { theirs: Uuid, ours: Uuid },
     #[error(
-        "a message of the Raft group is of its incarnation {theirs}, and this disk's is {ours}: the \
-         group was made anew by `aeterna cluster recover`; a node that is of the group before is to be \
-         started again"
+        "a Raft message has group incarnation {theirs}, but this node has {ours}: the group was \
+         recreated by `aeterna cluster recover`; restart the nodes of the earlier group"
     )]
     OtherIncarnation { theirs: u32, ours: u32 },
-    #[error("a message of the Raft group is of the unknown kind {0:?}")]
+    #[error("unknown kind of Raft message: {0:?}")]
     UnknownKind(String),
-    #[error("a message of the Raft group: {0}")]
+    #[error("invalid Raft message: {0}")]
     Codec(#[from] CodecError),
     /// The member was shut down, or its disk failed.
     #[error("the Raft group has stopped on this node: {0}")]
@@ -69,7 +68,7 @@ pub enum ProposeError {
     Command(#[from] CodecError),
     #[error("another change of the Raft group's voters is under way: {0}")]
     ChangeUnderWay(String),
-    #[error("{0} takes no part in the Raft group: add it as a learner first")]
+    #[error("{0} is not a member of the Raft group: add it as a learner first")]
     UnknownLearner(RaftId),
     /// Promoting the learner now could leave the group without a majority.
     #[error("{id} is {behind} entries behind and cannot become a voter yet")]

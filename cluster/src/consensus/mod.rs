@@ -104,7 +104,7 @@ impl Consensus {
             let kept = store::set_aside(&config.folder, config.incarnation)?;
             tracing::warn!(
                 kept = %kept.display(),
-                "the Raft group was recreated since this node took part in it; it joins the new one"
+                "the Raft group has been recreated; this node joins the new group"
             );
             store = Store::open_blocking(&config.folder).await?;
         }

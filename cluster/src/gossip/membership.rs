@@ -332,7 +332,7 @@ impl PeerWatcher {
             if let Some(other) = self.observer.superseded()
                 && !self.superseded.send_replace(true)
             {
-                tracing::error!(?other, "another node with this one's name has started later");
+                tracing::error!(?other, "a newer node with the same name is running");
             }
         }
     }

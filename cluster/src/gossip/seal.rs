@@ -148,14 +148,14 @@ pub enum SealError {
 pub enum Rejection {
     #[error("it is not a gossip packet")]
     Malformed,
-    #[error("its format is of another version")]
+    #[error("it has an unsupported format version")]
     Version,
     #[error("it is sealed with another cluster key")]
     Key,
     #[error("it belongs to another cluster")]
     Cluster,
     /// The packet was changed, or made without the key.
-    #[error("it is forged or was changed on its way")]
+    #[error("it is forged or was modified in transit")]
     Forged,
     #[error("it was replayed")]
     Replayed,

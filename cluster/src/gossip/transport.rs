@@ -144,7 +144,7 @@ impl Socket for SealedSocket {
 
     // Cancel safe: chitchat may drop this future at any time without losing a message.
     async fn recv(&mut self) -> anyhow::Result<RecvOutcome> {
-        self.incoming.recv().await.context("what reads the socket for gossip has ended")
+        self.incoming.recv().await.context("the gossip receive task has ended")
     }
 }
 

@@ -70,7 +70,7 @@ impl Supervisor {
     pub async fn release_name(&self) {
         let Some(join) = join_command(self.router().me(), self.membership()) else { return };
         if let Err(error) = self.proposals().propose(&join, PROPOSE_DEADLINE).await {
-            tracing::warn!(%error, "the other node with this one's name gets no shards until it is restarted");
+            tracing::warn!(%error, "the newer node with the same name gets no shards until it is restarted");
         }
     }
 

@@ -132,8 +132,8 @@ async fn change_group(consensus: Arc<dyn ConsensusApi>, action: Action, activity
         // For example, a learner that has not received the whole log yet.
         Err(ProposeFailure::NotYet(why)) => tracing::debug!(?action, why, "not yet"),
         Err(error) => {
-            tracing::warn!(?action, %error, "the Raft group has not changed");
-            activity.note(&format!("the Raft group has not changed ({action:?}): {error}"));
+            tracing::warn!(?action, %error, "cannot change the Raft group");
+            activity.note(&format!("cannot change the Raft group ({action:?}): {error}"));
         }
     }
 }

@@ -128,7 +128,7 @@ pub enum HostedState {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum HostError {
     /// Another node owns the shard under a higher epoch, so this node's map is out of date.
-    #[error("shard {shard} has an owner under epoch {by} already; this node's map is old")]
+    #[error("shard {shard} already has an owner under epoch {by}; this node's map is out of date")]
     Fenced { shard: ShardId, by: Epoch },
     /// The call has to wait for something else, such as the database, and is retried soon.
     #[error("{0}")]
@@ -143,11 +143,11 @@ pub enum HostError {
 pub enum ProposeFailure {
     #[error("this node does not lead the Raft group{}", match leader {
         Some(leader) => format!("; {} at {} does", leader.name, leader.address),
-        None => "; nobody does, as far as it knows".to_owned(),
+        None => "; no leader is known".to_owned(),
     })]
     NotLeader { leader: Option<RaftNode> },
     /// The command may have been applied, or may be later.
-    #[error("no answer of the Raft group in {0:?}; whether the command was applied is not known")]
+    #[error("the Raft group did not answer within {0:?}; the command may still be applied")]
     Timeout(Duration),
     /// The command cannot be applied yet, but may succeed if it is retried.
     #[error("{0}")]

@@ -65,7 +65,7 @@ enum StepError {
     Host(#[from] HostError),
     #[error("the move's progress is unknown: {0}")]
     Propose(#[from] super::ProposeFailure),
-    #[error("the host has panicked; see the log")]
+    #[error("the shard operation panicked; see the log")]
     Panicked,
 }
 
