@@ -55,7 +55,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("POST", "/zoekt.webserver.v1.WebserverService/{method}", Requirement::Callers),
     ("GET", "/.api/search/stream", Requirement::Callers),
     ("POST", "/.api/graphql", Requirement::Callers),
-    // The handlers check the owner, the sharing and the scopes of a token.
+    // The handlers check the item's owner and sharing, and the token's scopes.
     ("GET", "/api/v1/sets", Requirement::Callers),
     ("GET", "/api/v1/sets/{name}", Requirement::Callers),
     ("PUT", "/api/v1/sets/{name}", Requirement::Callers),
@@ -68,8 +68,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/repos", Requirement::Callers),
     ("POST", "/api/v1/repos", Requirement::For(Action::AddRepository)),
     ("GET", "/api/v1/repos/{id}", Requirement::For(Action::SearchRepository)),
-    // A change is equivalent to removing the repository and adding it again. The handler checks the
-    // permission to add.
+    // Changing a repository needs the permissions both to remove and to add it. The handler checks the second.
     ("PATCH", "/api/v1/repos/{id}", Requirement::For(Action::RemoveRepository)),
     ("DELETE", "/api/v1/repos/{id}", Requirement::For(Action::RemoveRepository)),
     ("POST", "/api/v1/repos/{id}/sync", Requirement::For(Action::SyncRepository)),
@@ -94,7 +93,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/definitions", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/references", Requirement::For(Action::ReadRepository)),
     ("GET", "/api/v1/implementations", Requirement::For(Action::ReadRepository)),
-    // The handlers allow access to the alerts of others only with another permission.
+    // The handlers require a further permission for other people's alerts.
     ("GET", "/api/v1/alerts", Requirement::Callers),
     ("POST", "/api/v1/alerts", Requirement::Callers),
     ("GET", "/api/v1/alerts/{id}", Requirement::Callers),
@@ -129,7 +128,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("POST", "/api/v1/login/poll", Requirement::Everyone),
     ("POST", "/api/v1/login/refresh", Requirement::Everyone),
     ("GET", "/api/v1/me", Requirement::Callers),
-    // The handlers allow access to the tokens of others only with another permission.
+    // The handlers require a further permission for other people's tokens.
     ("GET", "/api/v1/tokens", Requirement::For(Action::ManageOwnTokens)),
     ("POST", "/api/v1/tokens", Requirement::For(Action::ManageOwnTokens)),
     ("DELETE", "/api/v1/tokens/{id}", Requirement::For(Action::ManageOwnTokens)),
@@ -149,7 +148,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("PUT", "/api/v1/policies", Requirement::For(Action::ChangePolicies)),
     ("GET", "/api/v1/policies/versions", Requirement::For(Action::ViewPolicies)),
     ("POST", "/api/v1/policies/check", Requirement::For(Action::ViewPolicies)),
-    // OPAL's client checks without a token whether the server responds.
+    // OPAL's client probes this path without a token.
     ("GET", "/v1/", Requirement::Everyone),
     ("GET", "/v1/policies", Requirement::For(Action::ViewPolicies)),
     ("PUT", "/v1/policies/{id}", Requirement::For(Action::ChangePolicies)),
@@ -209,7 +208,7 @@ impl Authorized {
         Ok(repository)
     }
 
-    /// Checks an action, and records the decision.
+    /// Checks an action, and records the decision in the audit log.
     pub async fn check(
         &self,
         access: &Access,
@@ -225,7 +224,7 @@ impl Authorized {
         if is_allowed { Ok(()) } else { Err(forbidden(action)) }
     }
 
-    /// Records a decision that the handler made itself.
+    /// Records in the audit log a decision that the handler made itself.
     pub async fn record(
         &self,
         access: &Access,
@@ -251,7 +250,7 @@ pub fn object_of(repository: &Repository) -> Object {
     }
 }
 
-/// Signs the caller in, and checks the route's permission.
+/// Authenticates the caller, and checks the route's permission.
 pub async fn admit(
     State(state): State<Arc<AppState>>,
     mut request: Request,
@@ -303,7 +302,7 @@ pub async fn admit(
     };
     if let (Some(action), Some(resource)) = (action, resource) {
         let is_allowed = state.access.allows(&by.caller, action, &resource);
-        // The handlers for tokens record the decision, as they can name the token.
+        // The token handlers record the decision themselves, because only they know which token is affected.
         let is_recorded_later = is_recorded || route.as_str().starts_with("/api/v1/tokens");
         if !(is_allowed && is_recorded_later) {
             let mut object = Object::default();
@@ -340,7 +339,7 @@ fn token_of(headers: &HeaderMap) -> Option<Cow<'_, str>> {
         "basic" => {
             let pair = String::from_utf8(STANDARD.decode(token).ok()?).ok()?;
             let (user, password) = pair.split_once(':')?;
-            // Other passwords are meant for a proxy in front of this server.
+            // A password without the token prefix is meant for a proxy in front of this server.
             let token = [user, password].into_iter().find(|text| text.starts_with(TOKEN_PREFIX))?;
             Some(token.to_owned().into())
         }
@@ -384,7 +383,6 @@ pub fn refused(failure: &SignInFailure) -> Response {
     ([(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))], problem).into_response()
 }
 
-/// Returns the methods and paths of all listed routes.
 #[cfg(test)]
 pub fn listed() -> Vec<(String, String)> {
     ROUTES.iter().map(|(method, path, _)| ((*method).to_owned(), (*path).to_owned())).collect()

@@ -14,16 +14,15 @@ use super::search::of_one_kind;
 use crate::api::search::{Alert, Corrected, SearchAnswer, SearchResult, Span};
 use crate::saved::NO_DEFAULT;
 
-/// Time limit for all searches that advice needs.
+/// Total time limit for the extra searches.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
 /// Maximum number of qualifiers that are checked.
 const MAX_CONDITIONS: usize = 8;
-/// Maximum number of repositories among which the nearest name is chosen.
+/// Maximum number of repository names that are compared with a mistyped name.
 const MAX_NAMES: usize = 10_000;
 /// Minimum similarity of a suggested name (Jaro-Winkler, 0 to 1).
 const MIN_SIMILARITY: f64 = 0.8;
 
-/// Adds advice to an answer without results.
 pub fn advise(
     state: &Arc<AppState>,
     caller: &Caller,
@@ -172,7 +171,7 @@ impl Advisor<'_> {
         })
     }
 
-    /// Returns names taken from the repositories that the caller may find.
+    /// Lists the repositories that the caller may find, and returns the names that `names` extracts from them.
     fn repositories(&self, names: impl Fn(SearchResult) -> Vec<String>) -> Vec<String> {
         let found = self.search(&format!("{NO_DEFAULT}type:repo"), MAX_NAMES, false);
         let results = found.map(|(results, _)| results).unwrap_or_default();

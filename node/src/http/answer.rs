@@ -29,7 +29,7 @@ impl Answer {
         Self(Mutex::new(ResultWriter { writer, results: 0 }))
     }
 
-    /// Writes the fields after the results.
+    /// Finishes the JSON with the fields that follow `results`.
     pub fn end(self, rest: SearchAnswer) {
         debug_assert!(rest.results.is_empty());
         let rest = json(&rest);
@@ -61,7 +61,6 @@ impl Output for Answer {
     }
 }
 
-/// Collects results in memory.
 #[derive(Debug, Default)]
 pub struct Collected(Mutex<Vec<SearchResult>>);
 

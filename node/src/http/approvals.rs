@@ -66,8 +66,8 @@ fn reason(error: &ManagerError, request: &RepositoryRequest) -> String {
     }
 }
 
-/// Returns whether the interrupted approval may have added this repository. The approver's
-/// permissions are no longer known.
+/// Returns whether the interrupted approval may have added this repository. This replaces a permission check, because
+/// the approver's permissions are not stored.
 fn may_be_added_by(request: &RepositoryRequest, repository: &Repository) -> bool {
     request.decided_at.is_some_and(|decided_at| repository.created_at + MAX_SKEW >= decided_at)
 }
@@ -94,7 +94,7 @@ pub async fn follow(state: Arc<AppState>) {
     }
 }
 
-/// Adds the missing repositories of approved requests. A failure does not block the others.
+/// Adds the missing repositories of approved requests. One failed request does not block the other requests.
 async fn finish(manager: &RepoManager, cluster: Option<&Cluster>) -> Result<(), ManagerError> {
     let mut outcome = Ok(());
     for request in manager.catalog().unfulfilled_requests(MAX_AT_ONCE).await? {

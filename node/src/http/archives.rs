@@ -1,4 +1,4 @@
-//! Archives and restores repositories, and reports the usage statistics for such decisions.
+//! Routes that archive, restore and pin repositories, and report their usage.
 
 use std::sync::Arc;
 
@@ -19,11 +19,8 @@ use crate::api::problem::ProblemBody;
 use crate::api::repos::{Repository, Transition, TransitionList};
 use crate::api::usage::{DayUsage, RepositoryUsage, Usage};
 
-/// Default number of days in a usage report.
 const DAYS: i64 = 30;
-/// Days for which usage is kept.
 const MAX_DAYS: i64 = 400;
-/// Maximum number of repositories in a usage report.
 const LISTED: u32 = 1000;
 
 pub async fn shown(

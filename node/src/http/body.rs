@@ -20,7 +20,7 @@ use crate::slots::Slot;
 const BLOCK_BYTES: usize = 256 << 10;
 /// Responses below this size are sent in one piece, with a `Content-Length`.
 const WHOLE_BYTES: usize = 1 << 20;
-/// Capacity of the channel.
+/// Capacity of the channel, in parts.
 const PARTS_AHEAD: usize = 4;
 
 pub struct Sender<T> {
@@ -41,7 +41,7 @@ pub fn channel<T>(patience: Duration) -> (Sender<T>, Receiver<T>) {
 }
 
 impl<T> Sender<T> {
-    /// Gives the search's slot to another search while the client is slow.
+    /// Makes the sender release the search's concurrency slot while it waits for a slow client.
     pub fn with_slot(self, slots: &Arc<Semaphore>) -> Self {
         Self { slot: Some(Slot::new(slots)), ..self }
     }
@@ -113,7 +113,7 @@ impl<T> Receiver<T> {
 pub struct Writer {
     sender: Sender<Bytes>,
     block: Vec<u8>,
-    /// Size at which the block is sent.
+    /// The block is sent when it reaches this many bytes.
     limit: usize,
     expected: usize,
 }
@@ -123,7 +123,7 @@ impl Writer {
         Self { sender, block: Vec::new(), limit: WHOLE_BYTES, expected: 0 }
     }
 
-    /// Announces the approximate number of bytes that follow.
+    /// Size hint: about this many bytes will be written next.
     pub fn expect(&mut self, bytes: usize) {
         self.expected = bytes;
     }

@@ -1,4 +1,4 @@
-//! Reports the repositories of a connection, limited to those that the caller may find.
+//! Reports the status of a forge connection's repositories.
 
 use aeterna_access::policy::RepositoryAttributes;
 use aeterna_access::{Action, Caller};
@@ -12,10 +12,9 @@ use super::problem::Problem;
 use super::restricted::finds_everything;
 use crate::api::connections::RepositoryError;
 
-/// Maximum number of errors that are listed.
 const MAX_ERRORS: u32 = 100;
 
-/// The repositories of a connection, restricted to those that a caller may find.
+/// The repositories of a connection that one caller may find.
 pub struct Connected(Source);
 
 enum Source {

@@ -89,7 +89,7 @@ pub async fn add(
     Ok((status, Json(Connection { notice, ..Connection::new(connection, counts) })))
 }
 
-/// Explains who finds private repositories by default.
+/// Returns the warning that the forge's private repositories are visible to everyone whom the policies allow.
 fn notice(kind: &str) -> String {
     let way = match kind.parse::<Kind>().is_ok_and(Kind::tells_readers) {
         true => "`--permissions forge` shows them only to people who may read them on the forge",

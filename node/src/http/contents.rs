@@ -1,4 +1,4 @@
-//! Reads the complete files of results, for clients that request them with a search.
+//! Reads the whole files of search results, for the Zoekt and Sourcegraph APIs.
 
 use axum::http::StatusCode;
 use futures_util::{StreamExt, stream};
@@ -9,7 +9,6 @@ use crate::api::bytes_of;
 use crate::api::repos::File;
 use crate::api::search::{ResultType, SearchResult};
 
-/// Number of files that are read concurrently.
 const READ_AT_ONCE: usize = 4;
 /// No further file is read once a response has this many bytes of files.
 const MAX_BYTES: u64 = 64 << 20;

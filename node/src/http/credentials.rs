@@ -25,7 +25,6 @@ use crate::api::credentials::{
 };
 use crate::api::problem::ProblemBody;
 
-/// Maximum lifetime of a credential.
 const MAX_DAYS: u32 = 36_500;
 
 fn store(state: &AppState) -> Result<&IdentityStore, Problem> {

@@ -29,8 +29,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Parameters<T> 
     }
 }
 
-/// Extracts the name of an unknown, repeated or missing field, which serde gives only in its
-/// message.
+/// Returns the name of an unknown, repeated or missing field. Serde reports the name only in its error message.
 fn named_in(message: &str) -> Option<String> {
     ["unknown field `", "duplicate field `", "missing field `"]
         .iter()

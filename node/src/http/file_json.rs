@@ -1,4 +1,4 @@
-//! Writes the JSON of a file in pieces, as it may be six times as large as the file.
+//! Streams a file as JSON. Escaping can make the JSON six times as large as the file, so it is not built in memory.
 
 use std::collections::VecDeque;
 use std::io;

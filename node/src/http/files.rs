@@ -43,7 +43,6 @@ pub struct TreeParameters {
 }
 
 impl PathParameters {
-    /// Returns the path and the revision.
     pub fn file(self) -> Result<(Vec<u8>, Option<String>), Problem> {
         let path = path_of(self.path, self.path_base64)?
             .ok_or_else(|| Problem::parameter("path", "`path` is missing: say which file"))?;

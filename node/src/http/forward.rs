@@ -36,13 +36,11 @@ use crate::telemetry::traces;
 
 /// Maximum size of a response in a single message, which older nodes require.
 pub const MAX_FORWARDED: usize = 64 << 20;
-/// Size of each part of a streamed response.
 const PART_BYTES: usize = 256 << 10;
 /// Responses below this size are buffered, so that they have a `Content-Length` and cannot fail halfway.
 const HELD_BYTES: usize = 1 << 20;
-/// Capacity of the channel to the client.
+/// Capacity of the channel to the client, in parts.
 const PARTS_AHEAD: usize = 16;
-/// Time limit of a forwarded operation.
 const DEADLINE: Duration = Duration::from_secs(30);
 /// How long a request waits for a new owner to open its shard.
 const OPENING: Duration = Duration::from_secs(3);
@@ -85,7 +83,7 @@ pub async fn add_at_owner(
         Ok(body) => body,
         Err(rejection) => return rejection.into_response(),
     };
-    // The handler refuses an invalid body, on whichever node.
+    // An invalid body is not refused here: the handler does that, on this node or on the owner.
     let add = serde_json::from_slice::<AddRequest>(&body).ok();
     let name = add.map(|add| add.name.unwrap_or(add.url)).unwrap_or_default();
     let mut request = Request::from_parts(parts, Body::from(body));
@@ -118,7 +116,7 @@ pub async fn to_owner(
         Ok(repository) => repository,
         Err(problem) => return problem.into_response(),
     };
-    // The further parts of a split repository are internal, and clients cannot address them.
+    // Only the first part of a split repository is public; clients cannot address the other parts.
     if repository.is_further_part() {
         // Respond as for an unknown id.
         let what = what.chars().take(200).collect();
@@ -137,14 +135,14 @@ pub async fn to_owner(
     }
 }
 
-/// The catalog knows everything about a repository except the progress of its job.
+/// Returns whether the catalog can answer without the shard's owner. The catalog lacks only the progress of a job.
 fn is_answered_by_the_catalog(request: &Request) -> bool {
     let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
     request.method() == Method::GET && route == Some("/api/v1/repos/{id}")
 }
 
-/// Forwards a request to the node that owns a repository; with `new`, the request adds it. Returns
-/// the request if no node answers.
+/// Forwards a request to the owner of a repository's shard. `new` is set if the request adds the repository. On
+/// failure, the request is returned with the error.
 pub async fn forward(
     state: &AppState,
     caller: &Caller,
@@ -155,12 +153,12 @@ pub async fn forward(
     let Some(cluster) = &state.cluster else { return Err((Problem::internal(), request)) };
     // If the catalog can answer as well, do not wait for the owner.
     let retry_for = if is_answered_by_the_catalog(&request) { Duration::ZERO } else { OPENING };
-    // Forwarded requests are held in memory.
+    // The permit bounds the memory that forwarded requests use.
     let Ok(_permit) = state.forwards.try_acquire() else {
         return Err((too_many(state, cluster), request));
     };
     let (mut parts, body) = request.into_parts();
-    // Continue the trace of this node.
+    // Propagate the trace context to the owner.
     for (name, value) in traces::outgoing_headers() {
         if let (Ok(name), Ok(value)) =
             (HeaderName::from_bytes(name.as_bytes()), HeaderValue::from_str(&value))
@@ -169,7 +167,7 @@ pub async fn forward(
         }
     }
     let body = Request::from_parts(parts.clone(), body);
-    // This applies the configured limits of bodies.
+    // `from_request` enforces the configured body limits.
     let body = match Bytes::from_request(body, state).await {
         Ok(body) => body,
         Err(rejection) => return Ok(rejection.into_response()),
@@ -243,7 +241,7 @@ async fn call(
             let patience = Duration::from_secs(state.config.write_timeout_seconds);
             (head, receive_body(parts, patience).await?)
         }
-        // Nodes of earlier versions lack this call, and would not check permissions.
+        // Older nodes lack this RPC, and their `forward` RPC would not check permissions.
         Err(status) if status.code() == Code::Unimplemented && state.access.is_on() => {
             return Err(Status::unavailable(WITHOUT_ACCESS));
         }

@@ -68,8 +68,8 @@ pub struct Ready {
 }
 
 impl Ready {
-    /// Removes what may reveal hidden repositories: job counts, and the reason for a pause, which
-    /// can name a URL or a path.
+    /// Removes the fields that may reveal hidden repositories: job counts, and the reason for a pause, which can name a
+    /// URL or a path.
     fn without_repositories(self) -> Self {
         let reason = "a disk is full or nearly full; the log says more";
         Self {
@@ -178,7 +178,7 @@ pub(super) async fn measure(state: &AppState) -> Result<String, Problem> {
         history: state.manager.history_totals(),
         ..RepositoryGauges::default()
     };
-    // A copy's data is counted at the shard's owner.
+    // Skip copies: the shard's owner reports their size.
     let is_copy = |shard| state.manager.searched_copy(shard).is_some();
     for shard in state.manager.index().shards().iter().filter(|shard| !is_copy(shard.number())) {
         let stats = shard.stats();

@@ -30,7 +30,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const TENANTS: [&str; 2] = ["default", "umbrella"];
 const GROUPS: [&str; 2] = ["payments", "search"];
 
-/// Repositories with their files. Eight segments are merged into one.
+/// Repositories with their files. There are eight, because eight segments trigger a merge.
 const REPOSITORIES: [(&str, &[(&str, &str)]); 8] = [
     ("payments/api", &[("src/pay.rs", "pub fn needle() {}\n// alpha\n"), ("a.md", "alpha\n")]),
     ("payments/web", &[("app.ts", "export function needle() { return 1 }\n"), ("b.md", "beta\n")]),
@@ -42,7 +42,7 @@ const REPOSITORIES: [(&str, &[(&str, &str)]); 8] = [
     ("tools/new", &[("d.md", "delta and gamma\n")]),
     ("tools/old", &[("run.py", "needle = 'alpha'\n"), ("only.rb", "def delta; end\n")]),
 ];
-/// Files whose objects a repository refers to but lacks; other repositories have them.
+/// Files whose git objects are missing from their repository, but present in other repositories.
 const LACKING: (&str, &[(&str, &str)]) = (
     "search/texts",
     &[
@@ -83,10 +83,9 @@ const QUERIES: [&str; 18] = [
 const PARAMETERS: [&str; 6] =
     ["", "&facets=true", "&pageSize=1", "&requireComplete=true", "&chunks=false", "&explain=true"];
 
-/// The repositories, policies and requests of one test case.
 #[derive(Clone, Debug)]
 struct Case {
-    /// Number of the tenant that has each repository.
+    /// The tenant of each repository, as a number.
     tenants: Vec<usize>,
     groups: Vec<&'static str>,
     forbidden: String,
@@ -205,7 +204,6 @@ fn forget_times(value: &mut Value) {
     }
 }
 
-/// A server, and the token of its caller.
 struct Server {
     state: Arc<AppState>,
     router: Router,
@@ -214,7 +212,7 @@ struct Server {
 }
 
 impl Server {
-    /// Starts a server with some of the repositories.
+    /// Starts a server with the repositories at these indexes of `REPOSITORIES`.
     async fn start(case: &Case, folder: &Path, numbers: &[usize]) -> Self {
         let data = tempfile::tempdir().unwrap();
         let file = data.path().join("administrator-token");
@@ -313,7 +311,7 @@ async fn check(case: &Case, repositories: &Path) {
     let other = Server::start(case, repositories, &visible).await;
     for (target, with_hidden) in case.targets.iter().zip(with_hidden) {
         assert_eq!(with_hidden, server.answer(target).await, "{target}");
-        // Other responses contain times, or the amount of data read.
+        // Only plain searches are comparable across servers: other responses contain times or the amount of data read.
         if target.starts_with("search") && !target.contains("explain") {
             assert_eq!(with_hidden, other.answer(target).await, "{target}, on another server");
         }

@@ -40,7 +40,6 @@ pub struct HistoryParameters {
     limit: Option<u32>,
 }
 
-/// Checks the number of commits or files that a page may have.
 pub fn limit_of(limit: Option<u32>) -> Result<usize, Problem> {
     match limit.unwrap_or(LIMIT) {
         limit @ 1..=MAX_LIMIT => Ok(limit as usize),

@@ -27,14 +27,13 @@ use crate::api::problem::ProblemBody;
 const MAX_MESSAGE: usize = 50 << 20;
 /// Maximum total size of the messages in memory. A form counts twice, as it is decoded.
 const MAX_MESSAGES: usize = 160 << 20;
-/// Time for handling a message. After it, a redelivery is handled again.
+/// How long a delivery is reserved for one request. A redelivery after this time is handled again.
 const LEASE: Duration = Duration::from_secs(120);
 /// Time limit for the response. Forges wait for 5 to 10 seconds; the work continues afterwards.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// Interval at which a redelivery checks whether the first delivery has been handled.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The memory budget for webhook messages.
 pub struct MessageBudget(Arc<Semaphore>);
 
 impl Default for MessageBudget {
@@ -43,7 +42,7 @@ impl Default for MessageBudget {
     }
 }
 
-/// A request body, with its share of the budget.
+/// A request body, with the part of the memory budget that it holds.
 struct Received {
     body: Vec<u8>,
     _room: Option<OwnedSemaphorePermit>,
@@ -187,7 +186,7 @@ async fn reserve(state: &AppState, delivery: &str, since: Instant) -> Result<boo
     }
 }
 
-/// Handles a message, and remembers it if that succeeds.
+/// Handles a message. After a success, its delivery key is stored so that redeliveries are ignored.
 async fn handle(
     state: Arc<AppState>,
     connection: Uuid,

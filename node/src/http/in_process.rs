@@ -25,7 +25,6 @@ pub struct Routes(pub Router);
 /// Maximum size of a response; a file's JSON may be six times as large as the file.
 const MAX_ANSWER: usize = 256 << 20;
 
-/// Calls the API in this process, on behalf of a signed-in caller.
 #[derive(Clone)]
 pub struct InProcess {
     api: Router,

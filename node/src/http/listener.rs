@@ -24,8 +24,8 @@ use super::overflow::OverLimit;
 use super::tls::Tls;
 use crate::stop::Stop;
 
-/// Connections beyond the limit, for probes and metrics. They use only HTTP/1, and close after
-/// their first response.
+/// Number of connections accepted beyond the limit, for probes and metrics. They use only HTTP/1, and close after their
+/// first response.
 const EXTRA_CONNECTIONS: usize = 32;
 
 /// Pause after `accept` fails, as it does when file descriptors run out.
@@ -47,8 +47,8 @@ pub struct ListenerLimits {
     pub shutdown_timeout: Duration,
 }
 
-/// Serves until the node has stopped its work, then until running requests are answered or the
-/// shutdown times out. The router may be replaced meanwhile.
+/// Serves until the node has stopped its background work, then waits for running requests until the shutdown timeout.
+/// The router can be replaced while serving.
 pub async fn serve(
     listener: TcpListener,
     tls: Option<Arc<Tls>>,

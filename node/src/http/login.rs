@@ -38,7 +38,7 @@ fn provider(state: &AppState) -> Result<&Provider, Problem> {
     })
 }
 
-/// Encodes the state that the client keeps for the next step. It holds only the client's own
+/// Encodes the sign-in state that the client sends back in its next request. The state holds only the client's own
 /// secrets.
 fn packed(step: &impl Serialize) -> String {
     URL_SAFE_NO_PAD.encode(json(step))

@@ -24,7 +24,7 @@ use super::AppState;
 use super::problem::Problem;
 use super::search::of_one_kind;
 
-/// Distinguishes these cursors from those of searches of one kind.
+/// Prefix that distinguishes `type:any` cursors from other cursors.
 const START: &str = "a1.";
 /// Maximum size of a cursor, which holds a cluster cursor for each kind.
 const MAX_BYTES: usize = 8 << 20;
@@ -35,7 +35,7 @@ struct Cursor {
     query: u64,
     /// The position in each kind's results.
     kinds: Vec<Position>,
-    /// The kind of the next result.
+    /// Index of the kind that supplies the next result.
     turn: usize,
     /// The counts of the first page.
     counts: Counts,
@@ -192,7 +192,7 @@ impl KindSearch {
     }
 }
 
-/// Merges the counts, facets and gaps of the searches.
+/// Merges the counts, facets and skipped items of the searches.
 fn merge(responses: Vec<SearchResponse>, elapsed: Duration) -> SearchResponse {
     let is_cut = |response: &SearchResponse| {
         let facets = response.facets.iter();
@@ -226,7 +226,7 @@ fn shares(kinds: &[KindSearch], turn: usize, wanted: usize) -> Vec<usize> {
     shares
 }
 
-/// Returns the position of a kind in a round that starts with `turn`.
+/// Returns the position of kind `number` in a round-robin that starts with kind `turn`.
 fn position_in_round(number: usize, turn: usize, kinds: usize) -> usize {
     (number + kinds - turn % kinds) % kinds
 }

@@ -92,7 +92,6 @@ pub struct AppState {
     pub cluster: Option<Arc<Cluster>>,
     pub forges: Arc<Forges>,
     pub alerts: Arc<Alerts>,
-    /// Memory budget for webhook messages.
     pub messages: hooks::MessageBudget,
     pub config: Config,
     pub metrics: Arc<Metrics>,
@@ -111,7 +110,7 @@ pub struct AppState {
     pub uploads: Arc<Semaphore>,
     pub navigation: navigation::Navigator,
     pub default_sets: DefaultSets,
-    /// Recently renewed sign-ins of the command line.
+    /// Recent sign-in renewals of the command line.
     pub renewals: login::Renewals,
     pub stop: Stop,
     pub started: Instant,
@@ -286,8 +285,8 @@ pub fn router(
     layered(routes.clone().merge(pages(routes)), state)
 }
 
-/// At this level, the page of a long source file is 2 % larger than at the default of 6, and takes
-/// a tenth less processor time.
+/// Compared with the default of 6, this level makes the page of a long source file 2 % larger and takes 10 % less CPU
+/// time.
 const GZIP_LEVEL: i32 = 4;
 
 /// Wraps routes in the middleware that every request passes.
@@ -323,7 +322,6 @@ mod tests {
         open(Config { data: data.to_owned(), ..Config::default() }).await
     }
 
-    /// Opens a server without a listener.
     pub(super) async fn open(config: Config) -> Arc<AppState> {
         let settings = aeterna_repo::ManagerConfig::new(&config.data);
         let manager = RepoManager::open(settings).await.unwrap();

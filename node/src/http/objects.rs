@@ -1,5 +1,5 @@
-//! Names the object of a request for the audit log, which records decisions before the handler
-//! runs.
+//! Describes the object that a request acts on, for the audit log. The description is built from the request, because
+//! the decision is recorded before the handler runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,7 +59,7 @@ pub async fn names(state: &AppState, request: Request) -> (Request, Result<Names
     }
 }
 
-/// Returns the operation of a route. Several routes share an action.
+/// Returns the name of a route's operation in the audit log. The action is not enough, since several routes share one.
 pub fn operation(method: &Method, route: &str) -> &'static str {
     const NAMED: [&str; 14] = [
         "sync",
@@ -93,7 +93,7 @@ pub fn operation(method: &Method, route: &str) -> &'static str {
     }
 }
 
-/// Returns the object of a request whose resource is a tenant or the cluster.
+/// Describes the object of a request whose permission is checked on the tenant or the cluster.
 pub async fn object(
     state: &AppState,
     caller: &Caller,

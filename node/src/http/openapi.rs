@@ -36,7 +36,6 @@ pub fn document() -> utoipa::openapi::OpenApi {
     Base::openapi()
 }
 
-/// The serialised document.
 #[derive(Clone, Debug)]
 pub struct Document(Bytes);
 

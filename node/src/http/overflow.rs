@@ -12,10 +12,9 @@ use super::problem::Problem;
 #[derive(Clone, Copy, Debug)]
 pub struct OverLimit;
 
-/// Paths that are still served.
 const EXEMPT_PATHS: [&str; 4] = ["/livez", "/readyz", "/metrics", "/internal/shutdown"];
 
-/// Refuses other requests on such a connection, and closes it after its first response.
+/// Answers 503 on an over-limit connection unless the path is exempt, and closes the connection after one response.
 pub async fn shed(request: Request, next: Next) -> Response {
     if request.extensions().get::<OverLimit>().is_none() {
         return next.run(request).await;

@@ -39,8 +39,8 @@ pub async fn remove_further(
     Ok(())
 }
 
-/// Returns the unindexed files after a cursor, for each part of a repository but the first. Fails
-/// if the owner of a part is unreachable.
+/// Returns the unindexed files after a cursor from all parts of a repository except the first part. Fails if the owner
+/// of a part is unreachable.
 pub async fn not_indexed_further(
     state: &Arc<AppState>,
     caller: &Arc<Caller>,

@@ -29,9 +29,7 @@ use crate::api::access::{
 use crate::api::problem::ProblemBody;
 use crate::api::time_of;
 
-/// Maximum number of versions in a list.
 const LISTED: u32 = 100;
-/// Maximum number of decisions in a preview.
 const LISTED_DECISIONS: usize = 1_000;
 
 #[derive(Debug, Deserialize, IntoParams)]

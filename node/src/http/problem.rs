@@ -123,7 +123,7 @@ impl Problem {
         self.status
     }
 
-    /// Returns the document, which has no request id yet.
+    /// Returns the problem document, without a request id.
     pub fn body(&self) -> &ProblemBody {
         &self.body
     }
@@ -158,7 +158,7 @@ pub fn finish(response: Response, request_id: &str) -> Response {
     // Serialisation cannot fail: the type has only text keys and finite numbers.
     let document = serde_json::to_vec(&body).unwrap_or_default();
     let (mut parts, _) = response.into_parts();
-    // The web UI turns this into an error page.
+    // The web UI renders its error page from this extension.
     parts.extensions.insert(Problem { body, ..problem });
     parts.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM_TYPE));
     parts.headers.remove(header::CONTENT_LENGTH);

@@ -32,8 +32,8 @@ const MAX_RELATED: usize = 10;
 /// Time limit for related results that follow matches, within the deadline of the request.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
 
-/// Runs a search, and sends its matches to the output. Returns the rest of the answer, with advice
-/// and related results. Metrics and usage count it as one search.
+/// Runs a search, and sends its matches to the output. Returns the remaining fields of the answer, with advice and
+/// related results. Metrics and usage statistics count all of this as one search.
 pub fn answer(
     state: &Arc<AppState>,
     caller: &Caller,
@@ -118,7 +118,7 @@ impl Search<'_> {
         Ok(answer)
     }
 
-    /// Adds related results to the error of a query that is a question but not a valid exact query.
+    /// Adds related results to a syntax error if the invalid query can be read as a question.
     fn with_related(&self, mut problem: Problem) -> Problem {
         if problem.status() != StatusCode::BAD_REQUEST {
             return problem;
@@ -135,8 +135,8 @@ impl Search<'_> {
         problem
     }
 
-    /// Searches the query as a question. Returns the best files that have not matched and the gaps of that search, or
-    /// the reason why it failed.
+    /// Searches the query as a question. Returns the best files that are not in `matched`, and what the search skipped.
+    /// The error is the reason for a failure.
     fn related(&self, matched: &[FileKey]) -> Result<(Vec<SearchResult>, Vec<Skipped>), String> {
         let mut request = SearchRequest {
             query: format!("{QUESTION_PREFIX}{}", self.request.query),
@@ -165,8 +165,8 @@ impl Search<'_> {
         Ok((related, response.skipped.into_iter().map(Skipped::shortened).collect()))
     }
 
-    /// Counts the search for each repository that has related results and no matches. Nodes count
-    /// only matches, so that no repository is counted twice.
+    /// Records usage for each repository that has related results but no matches. Repositories with matches were
+    /// already counted by the nodes that searched them.
     fn count_usage(&self, related: &[SearchResult], matched: &[FileKey]) {
         let mut counted: HashSet<&str> = matched.iter().map(|file| &*file.repository_id).collect();
         for result in related {
@@ -195,8 +195,8 @@ fn is_sentence_with_colon(request: &SearchRequest, mode: SearchMode, problem: &P
         && other_words.is_some_and(|words| mode.intent(&words) == Intent::Either)
 }
 
-/// Explains the error of an older node that does not know `patterntype:question`. Only such a node refuses a value that
-/// this node accepts.
+/// Replaces the error of an older node that does not know `patterntype:question` with advice to upgrade. Such a node is
+/// recognised by refusing a value that this node accepts.
 fn explain_older_node(request: &SearchRequest, problem: Problem) -> Problem {
     if problem.body().code != ErrorCode::InvalidValue.as_str() || page_of(request).is_err() {
         return problem;
@@ -207,7 +207,7 @@ fn explain_older_node(request: &SearchRequest, problem: Problem) -> Problem {
     )
 }
 
-/// Returns an alert about the gaps of related results that `reported` does not list already.
+/// Returns an alert for the items that the search for related results skipped, except those already in `reported`.
 fn incomplete(gaps: Vec<Skipped>, reported: &[Skipped]) -> Option<Alert> {
     let is_new = |gap: &Skipped| {
         !reported.iter().any(|other| other.reason == gap.reason && other.items == gap.items)
@@ -221,7 +221,7 @@ fn alert(code: &str, message: String) -> Alert {
     Alert { code: code.to_owned(), message, rewrite: None, position: None }
 }
 
-/// Makes a position and a rewrite refer to the query as the client sent it.
+/// Removes an internally added query prefix from an error's position and suggested rewrite.
 fn remove_prefix(prefix: &str, position: &mut Option<Span>, rewrite: &mut Option<String>) {
     if let Some(Span { start, end }) = position {
         *start = start.saturating_sub(prefix.len() as u64);

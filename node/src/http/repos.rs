@@ -56,7 +56,7 @@ pub struct ListParameters {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct NotIndexedParameters {
-    /// Instead of files, list the changes whose lines `type:diff` cannot find, newest first.
+    /// If true, lists the changes whose lines are missing from `type:diff` searches, newest first, rather than files.
     history: Option<bool>,
     /// `nextCursor` of the previous page.
     cursor: Option<String>,

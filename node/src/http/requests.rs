@@ -223,7 +223,7 @@ pub async fn show(
     answer(&state, &caller, request).await
 }
 
-/// Checks the caller's permission, and records a decision.
+/// Checks the caller's permission, and stores the approval, rejection or cancellation.
 async fn decide(
     state: &AppState,
     by: &Authorized,
@@ -312,7 +312,8 @@ pub async fn approve(
     Ok(answer(&state, &by.caller, request).await?.into_response())
 }
 
-/// Builds a repeated approval to forward to another node, which then only adds the repository.
+/// Builds a copy of the approval for the shard's owner. The request is already approved, so the owner only adds the
+/// repository.
 fn repeated_approval(request: &Stored) -> Result<Request, Problem> {
     let uri = format!("/api/v1/requests/{}/approve", request.id);
     let mut again = Request::new(Body::empty());

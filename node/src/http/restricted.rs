@@ -26,7 +26,7 @@ pub fn restrict(response: &mut SearchResponse) {
     }
 }
 
-/// Forwards results, and reports their number in place of the engine's progress.
+/// Passes results through, and reports their number as the progress instead of the engine's counters.
 pub struct Restricted<'a> {
     output: &'a dyn Output,
     begun: AtomicBool,

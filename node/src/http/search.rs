@@ -126,14 +126,14 @@ pub fn request_of(
     })
 }
 
-/// Returns the number that identifies a caller to the engine.
+/// Hashes the tenant and principal into the id by which the engine tells callers apart.
 pub fn number_of(caller: &Caller) -> u64 {
     let mut hasher = DefaultHasher::new();
     (&caller.tenant, &caller.principal).hash(&mut hasher);
     hasher.finish()
 }
 
-/// Checks the server's limit on queries, which is separate from the parser's.
+/// Enforces `search.max_query_bytes`. The parser has a separate length limit.
 pub fn check_query(query: &str, max_bytes: u64) -> Result<(), Problem> {
     if query.len() as u64 > max_bytes {
         return Err(Problem::new(
@@ -161,7 +161,6 @@ impl LanguageNames for AnyLanguage {
     }
 }
 
-/// Returns the value of the query's `timeout:`.
 fn requested_timeout(query: &str) -> Option<Duration> {
     // This avoids a second parse of most queries.
     if !query.contains("timeout:") {
@@ -170,8 +169,7 @@ fn requested_timeout(query: &str) -> Option<Duration> {
     parse(query, &ParseOptions::new(&AnyLanguage)).ok()?.options.timeout
 }
 
-/// Returns the maximum deadline for a query with `timeout:`, which the engine then shortens, and
-/// the default deadline for other queries.
+/// Returns the default deadline, or the maximum one if the query has `timeout:`; the engine then applies that value.
 fn deadline_of(query: &str, config: &Config) -> Duration {
     Duration::from_secs(match requested_timeout(query) {
         Some(_) => config.max_search_timeout_seconds,

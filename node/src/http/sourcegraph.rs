@@ -46,7 +46,6 @@ use crate::api::{json as written, links};
 const MATCHES: u64 = 500;
 /// Maximum number of values of each kind in a `filters` event.
 const FILTERS: usize = 24;
-/// Interval of keep-alive messages.
 const SILENCE: Duration = Duration::from_secs(5);
 /// The title of alerts about refused queries.
 const REFUSED: &str = "Unable To Process Query";
@@ -179,7 +178,6 @@ fn event(name: &str, data: &impl Serialize) -> Event {
     Event::default().event(name).data(String::from_utf8_lossy(&written(data)))
 }
 
-/// Returns the events that report an error.
 fn failed(problem: &Problem) -> Vec<Event> {
     let failure = match problem.status().is_client_error()
         && problem.status() != StatusCode::TOO_MANY_REQUESTS
@@ -208,7 +206,7 @@ struct Sent {
 }
 
 impl Sent {
-    /// Counts a result, and returns the part of it that is within the limit.
+    /// Counts a result, and truncates its matches to the display limit.
     fn add(&mut self, result: SearchResult, in_chunks: bool) -> Option<Found> {
         if self.left == 0 {
             return None;

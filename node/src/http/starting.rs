@@ -1,4 +1,4 @@
-//! Responses while the node is still opening.
+//! The router that is served while the node starts.
 
 use std::sync::Arc;
 

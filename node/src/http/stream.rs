@@ -25,7 +25,6 @@ use crate::api::problem::ProblemBody;
 use crate::api::result::write_result;
 use crate::api::search::{SearchAnswer, SearchParameters};
 
-/// Maximum number of results in an event.
 const BATCH: usize = 50;
 /// An event takes no further result once it has this many bytes.
 const BATCH_BYTES: usize = 128 << 10;

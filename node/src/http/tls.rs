@@ -20,9 +20,7 @@ use tokio_rustls::server::TlsStream;
 use crate::certificates::{self, Purpose};
 use crate::config::Config;
 
-/// How often the files are checked for changes.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
-/// Maximum size of a file, in bytes.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 /// Protocols by ALPN, the preferred one first.
 const PROTOCOLS: &[&[u8]] = &[b"h2", b"http/1.1"];
@@ -46,7 +44,7 @@ pub enum TlsError {
 
 pub struct Tls {
     files: Files,
-    /// State of the files before they were first loaded.
+    /// Modification times and sizes of the two files, read before they were first loaded.
     first: [FileState; 2],
     provider: Arc<CryptoProvider>,
     current: Arc<Current>,

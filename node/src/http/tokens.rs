@@ -25,7 +25,6 @@ use super::repos::{NoParameters, limit_of};
 use crate::api::access::{CreatedToken, Me, Token, TokenList, TokenRequest};
 use crate::api::problem::ProblemBody;
 
-/// Maximum lifetime of a token.
 const MAX_DAYS: u32 = 36_500;
 
 #[derive(Debug, Deserialize, IntoParams)]

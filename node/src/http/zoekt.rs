@@ -42,7 +42,7 @@ use crate::api::zoekt::{
 
 /// Maximum number of `type:repo` terms in a query; each needs a search of its own.
 const MAX_REPOSITORY_SEARCHES: usize = 8;
-/// Page size for listing repositories to find them by Zoekt's ids.
+/// Page size for scanning all repositories, which is needed to resolve Zoekt's numeric ids.
 const LISTED_AT_ONCE: u32 = 1000;
 
 /// Searches as Zoekt's `/api/search` does, with a query in its language. Accepts any
@@ -117,7 +117,7 @@ async fn answer(
     Ok(ZoektReply::new(response, files, &returned).with_urls(&urls))
 }
 
-/// Gaps in the searches that chose the repositories (`type:repo`).
+/// The items that the `type:repo` sub-searches skipped.
 pub struct Missing {
     skipped: Vec<Skipped>,
     is_complete: bool,

@@ -4,7 +4,6 @@ use std::collections::HashSet;
 
 use super::cursor::Cursor;
 
-/// Default size of an answer.
 pub const DEFAULT_TOKENS: u64 = 4_000;
 pub const MIN_TOKENS: u64 = 400;
 /// Clients truncate much longer answers.
@@ -12,9 +11,9 @@ pub const MAX_TOKENS: u64 = 20_000;
 /// Tokenizers make one token of three to four bytes of code.
 pub const BYTES_PER_TOKEN: usize = 3;
 
-/// Bytes reserved for the sentence that ends a cut answer.
+/// Bytes reserved for the closing sentence of a truncated answer.
 const ENDING: usize = 200;
-/// Limit on the bytes of all notes.
+/// Maximum size of all notes together, in bytes.
 const NOTES: usize = 500;
 /// Bytes of punctuation around a note.
 const NOTE: usize = 8;
@@ -52,7 +51,7 @@ pub struct Answer {
     limit: usize,
     /// Title of the last group.
     title: Option<String>,
-    /// Lines that were shown below that title.
+    /// Numbers of the lines already shown in the last group.
     lines: HashSet<u32>,
     notes: Vec<String>,
 }
@@ -107,7 +106,7 @@ impl Answer {
         None
     }
 
-    /// Starts another part of the answer. Returns whether its heading fits.
+    /// Starts a new section of the answer. Returns whether its heading fits.
     pub fn heading(&mut self, title: String) -> bool {
         self.add(Group { title, rows: Vec::<Row>::new() }, 0).is_none()
     }

@@ -18,9 +18,7 @@ pub trait Api: Send + Sync + 'static {
 #[derive(Clone, Debug)]
 pub enum Call {
     Search(Box<SearchParameters>),
-    /// The content of a file.
     File(Location),
-    /// The entries of a folder.
     Folder(Location),
     /// The files of a repository that are not in the index.
     NotIndexed(String),

@@ -65,9 +65,9 @@ fn corrections(page: &Page) -> Vec<(String, String)> {
     corrected.chain(rewritten).collect()
 }
 
-/// Notes the alerts of a page. A suggested query is shown only if it has results.
+/// Adds a page's alerts to the answer as notes. A suggested query is included only if it has results.
 pub async fn note_alerts(api: &impl Api, page: &Page, answer: &mut Answer) -> Result<(), Failure> {
-    // Pasted code that was found needs no advice on quoting.
+    // If pasted code has results, the agent needs no advice on quoting it.
     let is_needed = |alert: &&Alert| page.is_empty() || !is(alert, AlertCode::LiteralQuery);
     for (number, alert) in page.found.alerts.iter().filter(is_needed).enumerate() {
         let mut note = alert.message.clone();

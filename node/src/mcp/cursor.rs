@@ -67,7 +67,6 @@ pub fn outdated() -> Failure {
 pub struct Digest(u64);
 
 impl Digest {
-    /// Returns the hash with these texts added.
     pub fn with(self, texts: &[&str]) -> Self {
         let add = |hash: u64, text: &&str| xxh3_64_with_seed(text.as_bytes(), hash.rotate_left(1));
         Self(texts.iter().fold(self.0, add))

@@ -24,7 +24,7 @@ const MAX_WHOLE: usize = 4;
 /// A type or module with more lines is shown as a list of its members.
 const MAX_TYPE_LINES: u32 = 60;
 
-/// Selects the definitions of some names among those that a search has matched.
+/// Filters the definitions in search results by name.
 #[derive(Debug)]
 pub struct Names {
     /// The names without qualifiers; `None` selects all definitions.
@@ -32,7 +32,6 @@ pub struct Names {
 }
 
 impl Names {
-    /// Selects the definitions with exactly these names.
     pub fn exactly(names: Vec<String>) -> Self {
         Self { wanted: Some(names) }
     }
@@ -53,7 +52,7 @@ impl Names {
         page.found.results.iter().flat_map(|result| self.symbols(result))
     }
 
-    /// Returns the line with the name of each selected definition, below the name of its type.
+    /// Returns the first line of each selected definition, under a heading that names its enclosing type.
     pub fn signatures(&self, result: &SearchResult, context: u64) -> Option<Group<Vec<Row>>> {
         let by_line: BTreeMap<u32, &Symbol> =
             self.symbols(result).map(|symbol| (symbol.range.start.line, symbol)).collect();
@@ -68,7 +67,7 @@ impl Names {
     }
 }
 
-/// The name of a namespace can contain outer ones, as `Acme.Net` does.
+/// Returns whether a symbol has this name. The last component suffices, as in the namespace `Acme.Net`.
 fn is_named(symbol: &Symbol, name: &str) -> bool {
     let before = symbol.name.strip_suffix(name);
     before.is_some_and(|before| before.is_empty() || before.ends_with(['.', ':', '\\']))

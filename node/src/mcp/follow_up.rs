@@ -9,7 +9,7 @@ use super::references::find;
 /// Maximum number of definitions whose uses are added to one answer.
 const MAX_NAMES: usize = 5;
 
-/// Adds the uses of the definitions that the matches of a search belong to.
+/// Adds the uses of the definitions that enclose a search's matches.
 pub async fn with_owners_uses(
     api: &impl Api,
     mut listing: Listing,

@@ -16,7 +16,7 @@ use crate::api::search::{SearchAnswer, Skipped};
 const MAX_NAMED: usize = 3;
 /// Maximum number of repositories that are checked for omitted files.
 const MAX_REPOSITORIES: i64 = 10;
-/// Maximum number of omitted files that are tested against the query, with one search each.
+/// Maximum number of omitted files that are checked against the query's filters; each check is a search.
 const MAX_TESTED: usize = 8;
 
 #[derive(Debug)]

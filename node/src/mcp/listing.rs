@@ -16,11 +16,14 @@ use crate::api::search::{Count, Relation, SearchResult};
 
 /// With more results than this, each file shows at most [`FEW_MATCHES`] lines.
 const FEW_FILES: usize = 3;
-/// Maximum number of matching lines shown per file: with many results, with few results, and for a generated file.
+/// Maximum number of matching lines shown per file if there are many results.
 const FEW_MATCHES: usize = 10;
+/// The same limit if there are at most [`FEW_FILES`] results, and for uses.
 const MANY_MATCHES: usize = 30;
+/// The same limit for generated files.
 const GENERATED_MATCHES: usize = 2;
-/// This many matching lines fit into an answer of the default size, so only files with very many are shortened.
+/// Up to this many matching lines fit into an answer of the default size. Only files with more than [`MANY_MATCHES`]
+/// rows are then shortened.
 const FEW_LINES: u64 = 100;
 /// Number of top results of `search` whose lines are labelled with their enclosing function.
 const FILES_WITH_SCOPES: usize = 3;
@@ -32,7 +35,7 @@ const MAX_FILES_FOR_SCOPES: usize = 10;
 pub enum View {
     /// Matching lines.
     Matches(Context),
-    /// Matching lines. The definitions that they belong to are collected.
+    /// Like `Matches`, and also collects the enclosing definitions in [`Listing::owners`].
     MatchesAndOwners(Context),
     /// The whole definition around each matching line.
     Enclosing(Context),
@@ -40,9 +43,9 @@ pub enum View {
     Uses(Uses),
     /// Lines that use a name, appended to other results. No cursor can continue them, so no file is shortened.
     AddedUses(Uses),
-    /// The first line of each definition of some names.
+    /// The first line of each selected definition.
     Signatures(Names),
-    /// Each definition of some names, whole.
+    /// The whole body of each selected definition.
     Definitions(Names),
     Paths,
 }
@@ -57,7 +60,7 @@ impl View {
         answer: &mut Answer,
     ) -> Option<Group<Vec<Row>>> {
         match self {
-            // All lines of a passage are shown, with or without words of the question.
+            // A passage is shown whole, including lines that have no word of the question.
             _ if section == Section::Related => Some(rows::matches(result, u64::MAX)),
             Self::Matches(context) | Self::MatchesAndOwners(context) => {
                 Some(rows::matches(result, *context))
@@ -168,7 +171,7 @@ pub async fn write(
             && results.lines.is_some_and(|lines| lines <= FEW_LINES)
             && length.is_some_and(|length| length <= MANY_MATCHES);
         let cap = view.cap(section, results.few).filter(|_| !hides_nothing);
-        // A cursor into a result counts its rows, so their number and order must not change either.
+        // A cursor can point to a row within a result, so the digest also covers the number of rows and their limit.
         let within = digest.with(&[&format!("{length:?} {cap:?}")]);
         let cursor = |rows, is_for_one_file| Cursor {
             results: position,
@@ -247,7 +250,7 @@ pub fn describe(count: Count) -> String {
 struct Versions(HashMap<(String, String), Option<String>>);
 
 impl Versions {
-    /// Returns the revision of a result if an earlier one has the same path and another content.
+    /// Returns the result's revision if an earlier result had the same path but different content.
     fn revision_to_name<'a>(&mut self, result: &'a SearchResult) -> Option<&'a str> {
         let key = (result.repository.clone(), result.path.clone());
         let first = self.0.entry(key).or_insert_with(|| result.object.clone());

@@ -102,7 +102,7 @@ fn position(arguments: &Arguments) -> Result<PositionParameters, Failure> {
 
 fn parts<'a>(definitions: &'a [Place], uses: &'a [Place]) -> Vec<Part<'a>> {
     let mut parts = Vec::new();
-    // Less certain definitions would only mislead.
+    // Keep only the definitions with the highest confidence; the others would mislead the agent.
     let best = definitions.chunk_by(|one, next| one.confidence == next.confidence).next();
     let best = best.unwrap_or_default();
     if let Some(first) = best.first().filter(|first| first.confidence != Confidence::Sure) {

@@ -128,7 +128,6 @@ pub fn word(text: &str) -> String {
     format!("{start}{}{end}", escaped(text))
 }
 
-/// Whether a character can be part of an identifier.
 pub fn is_word_character(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }

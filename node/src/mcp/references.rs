@@ -32,7 +32,7 @@ pub struct Uses {
 
 #[derive(Debug)]
 enum Qualifier {
-    /// A type, whose members are also used through values of any name.
+    /// A type. Its members can also be used through a variable, so the text before a use may be any name.
     Type(String),
     /// A package, module or namespace, with the repository and path of each file that defines the name in it.
     Package(String, Vec<(String, String)>),

@@ -100,7 +100,6 @@ pub async fn best_answers(api: &impl Api, query: &str, size: i64) -> Result<Page
 /// The section of an answer that a result belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Section {
-    /// Matches.
     Main,
     /// Matches in generated files, if other files match too.
     Generated,

@@ -38,9 +38,9 @@ pub async fn search(
     write(api, results, view, answer, from).await
 }
 
-/// Returns the first page for a query that is a question. Files that contain every word of "how does it expire" are
-/// usually just long, so such a query is searched exactly only if a file contains it as a phrase or the question has no
-/// results.
+/// Returns the first page of results if the query is a question, or `None` if it should be searched exactly. Files that
+/// contain every word of "how does it expire" are usually just long, so an exact search is preferred only if a file
+/// contains the phrase or the question has no results.
 async fn as_question(
     api: &impl Api,
     query: &str,

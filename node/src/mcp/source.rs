@@ -88,7 +88,7 @@ impl Source {
             .min_by_key(|(_, one)| (!one.kind.is_callable(), one.extent.end() - one.extent.start()))
     }
 
-    /// Returns the type or function that a definition is in.
+    /// Returns the type or function that encloses a definition.
     pub fn container(&self, definition: &Definition) -> Option<&Definition> {
         self.definitions.get(definition.container?).filter(|outer| !is_module(outer))
     }
@@ -105,7 +105,7 @@ fn is_module(definition: &Definition) -> bool {
     matches!(definition.kind, SymbolKind::Module | SymbolKind::Namespace)
 }
 
-/// Reads the files for one answer.
+/// Reads files for one answer, up to [`MAX_FILES`].
 #[derive(Debug, Default)]
 pub struct Sources {
     read: usize,

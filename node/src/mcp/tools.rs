@@ -19,14 +19,11 @@ pub struct ToolSpec {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Task {
-    /// Searches with the agent's query.
     Search,
     Read,
     /// Lists repositories or files.
     List,
-    /// Finds definitions of a name.
     Definitions,
-    /// Finds uses of a name.
     References,
 }
 
@@ -39,7 +36,7 @@ struct Argument {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
-    /// A text that must be given.
+    /// A required string.
     Required,
     Text,
     /// An integer within these bounds.

@@ -33,7 +33,7 @@ pub struct DefaultSet {
 
 #[derive(Default)]
 struct Cached {
-    /// Number of changes on this node. An entry is stale if this number has changed since its read began.
+    /// Counts the changes made on this node, to detect a change that races with a read from the catalog.
     changes: u64,
     people: HashMap<(String, String), Entry>,
 }

@@ -26,7 +26,7 @@ const MAX_TEXT: usize = 200;
 /// Maximum number of people and groups that an item is shared with.
 const MAX_SHARES: usize = 100;
 
-/// The names that messages, the audit log and metrics use for a kind of item.
+/// The terms that messages, the audit log and metrics use for a kind of item.
 struct Words {
     noun: &'static str,
     not_found: &'static str,
@@ -112,8 +112,8 @@ fn not_found(kind: SavedKind, name: &str) -> Problem {
     Problem::new(StatusCode::NOT_FOUND, not_found, detail)
 }
 
-/// Resolves a name to the caller's own item, or else to the only such item that is shared with the caller. `candidates`
-/// may include unrelated items.
+/// Resolves a name to the caller's own item, or else to the only item of that name that is shared with the caller.
+/// `candidates` may include unrelated items.
 pub fn choose<'a>(
     kind: SavedKind,
     caller: &Caller,
@@ -302,8 +302,8 @@ impl Items<'_> {
         Ok(name.to_owned())
     }
 
-    /// Checks and records a change, and returns the owner of the item. The decision does not depend
-    /// on whether the item exists.
+    /// Checks the permission for a change, records it in the audit log, and returns the item's owner. The decision does
+    /// not depend on whether the item exists.
     async fn authorize(&self, reference: &Reference, operation: &str) -> Result<String, Problem> {
         let owner = reference.owner.as_ref().unwrap_or(&self.caller.principal);
         let name = format!("@{owner}/{}", reference.name);

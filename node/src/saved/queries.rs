@@ -114,7 +114,7 @@ fn restrict(query: &str, filter: &str) -> String {
         let (before, after) = (&text[..at], &text[at + OR.len()..]);
         let words = [before.split_whitespace().next_back(), after.split_whitespace().next()];
         let may_be_option = words.into_iter().flatten().any(|word| word.contains(':'));
-        // Trees contain the positions of terms, so the operator is overwritten with spaces.
+        // Parse trees contain the positions of terms, so the comparison replaces ` OR ` with as many spaces.
         if may_be_option && tree(&format!("{before}    {after}")) == tree(&text) {
             text = format!("{before} {after}");
         }

@@ -59,7 +59,7 @@ pub struct NewParameters {
 struct NewPage {
     given: NewParameters,
     has_mail: bool,
-    /// The name and label of each field for a URL.
+    /// The name and label of each URL field in the form.
     urls: [(&'static str, &'static str); 3],
     draft: Draft,
 }

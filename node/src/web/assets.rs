@@ -47,7 +47,8 @@ impl Asset {
     }
 }
 
-/// Sends an asset. During an upgrade, a page from one node may request a version that this node lacks.
+/// Sends an asset. It is cacheable only if the URL has this node's content hash, because during an upgrade a page from
+/// another node may request another version.
 pub async fn get(Path(name): Path<String>, uri: Uri) -> Result<Response, Problem> {
     let all: &[&Asset] = &[
         &STYLE,

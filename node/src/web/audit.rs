@@ -12,7 +12,6 @@ use crate::api::access::{AuditEntry, AuditList};
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// Records per page.
 const LISTED: u64 = 100;
 
 #[derive(Debug, Default, Deserialize)]
@@ -64,7 +63,7 @@ fn change(action: &str, operation: &str) -> String {
 #[template(path = "audit.html")]
 struct AuditPage {
     rows: Vec<Row>,
-    /// The cursors of the neighbouring pages.
+    /// Cursors of the pages with newer and older records.
     newer: Option<String>,
     older: Option<u64>,
 }

@@ -37,8 +37,7 @@ impl BasePath {
         &self.0
     }
 
-    /// Also serves the routes below the base path. Routes without it keep working, since a proxy
-    /// may have removed it.
+    /// Serves the routes both with and without the base path, since a proxy may have removed it.
     pub fn serve(self, routes: Router) -> Router {
         let (shortened, linked) = (self.clone(), self);
         let below = ServiceBuilder::new()
@@ -96,7 +95,7 @@ fn is_path(link: &[u8]) -> bool {
 /// Prefixes the links of a streamed page with the base path.
 struct Links {
     path: BasePath,
-    /// The start of a tag that continues in the next piece of the body.
+    /// An incomplete tag at the end of the previous body chunk.
     begun: Vec<u8>,
 }
 

@@ -13,7 +13,6 @@ use crate::api::search::{ResultType, SearchResult};
 
 /// Number of changed lines shown above and below a match.
 const CONTEXT: usize = 2;
-/// Maximum number of bytes shown of a commit's subject.
 const SUBJECT_BYTES: usize = 300;
 
 /// A commit with its consecutive results.

@@ -15,7 +15,7 @@ use crate::api::commits::{CommitDetails, CommitList, Divergence};
 use crate::api::repos::Repository;
 use crate::http::problem::Problem;
 
-/// Size limits for the parts of a page, in bytes of HTML.
+/// Size limits for the summary, message and branch list of a commit, in bytes of HTML.
 const MAX_SUMMARY_BYTES: usize = 1_000;
 const MAX_MESSAGE_BYTES: usize = 24_000;
 const MAX_BRANCH_BYTES: usize = 3_000;
@@ -210,7 +210,7 @@ fn short<'a>(revision: &'a str, commit: &str) -> &'a str {
     if revision == commit { text::commit(revision) } else { revision }
 }
 
-/// A field of the form for a revision.
+/// A form field for entering a revision.
 struct Field<'a> {
     name: &'static str,
     label: &'static str,
@@ -219,7 +219,7 @@ struct Field<'a> {
 }
 
 struct Comparison {
-    /// Number of commits that the revision is ahead of the base and, in the next field, behind it.
+    /// Number of commits that the revision is ahead of the base.
     ahead: String,
     behind: Option<String>,
     commits: Vec<Row>,
@@ -287,7 +287,6 @@ fn is_about_revision(problem: &Problem) -> bool {
     ["revision-not-indexed", "ambiguous-revision"].contains(&problem.body().code.as_str())
 }
 
-/// Compares two commits, which are given by their ids.
 async fn comparison(
     visitor: &Visitor,
     name: &str,

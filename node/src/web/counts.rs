@@ -18,7 +18,7 @@ use crate::http::search::{request_of, search};
 
 /// Time limit for a count. After it, the count is a lower bound.
 const DEADLINE: Duration = Duration::from_secs(2);
-/// Number of results whose folders are counted here, since the engine has no folder facet.
+/// Number of results from which the folder facet is computed, since the engine does not count folders.
 const RESULTS_FOR_FOLDERS: u64 = 500;
 
 /// Renders the facets. On failure they are omitted, since the page works without them.
@@ -74,7 +74,7 @@ async fn counted_and_listed(
     .await
 }
 
-/// Counts matches in other kinds of documents for a code search, and in each kind for `type:any`.
+/// For a code search, counts the matches in other kinds of documents, such as issues. For `type:any`, counts each kind.
 pub async fn others(visitor: &Visitor, query: &str) -> Vec<(About, String, Count)> {
     if about(query) == About::Any {
         return of_any(visitor, query).await;

@@ -37,12 +37,11 @@ impl Outcome {
     }
 }
 
-/// Credentials per page.
 const LISTED: usize = 100;
 
 #[derive(Default)]
 struct Sent {
-    /// Id of the submitted credential; empty for a new one.
+    /// Id of the credential whose form was submitted; empty for a new credential.
     id: String,
     outcome: Option<Outcome>,
     draft: Draft,

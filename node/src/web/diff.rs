@@ -16,20 +16,21 @@ use crate::api::repos::TreeEntry;
 use crate::http::blocking;
 use crate::http::problem::Problem;
 
-/// Size limits for the parts of a page, in bytes of HTML.
+/// Size limits for the diff, the file list and a path, in bytes of HTML.
 const MAX_DIFF_BYTES: usize = 80_000;
 const MAX_LIST_BYTES: usize = 24_000;
 const MAX_PATH_BYTES: usize = 400;
 /// Longer links to files are omitted.
 const MAX_LINK_BYTES: usize = 2_000;
-/// Bytes of the markup around a file, and around an entry of the list.
+/// Estimated bytes of markup around a file's diff.
 const FILE_MARKUP_BYTES: usize = 400;
+/// Estimated bytes of markup around an entry of the file list.
 const ENTRY_MARKUP_BYTES: usize = 70;
 /// With fewer bytes left on a page, the next file starts on the next page.
 const MIN_ROOM_BYTES: usize = 4_000;
 const FILES_OF_PAGE: usize = 50;
 const LISTED_FILES: usize = 200;
-/// Number of entries in the file list that precede the first file of the page.
+/// Number of files from earlier pages that the file list still shows.
 const LISTED_BEFORE: usize = 40;
 /// Time after which the remaining files get simpler syntax highlighting.
 const COLOUR_DEADLINE: Duration = Duration::from_millis(600);
@@ -42,7 +43,7 @@ pub struct DiffPage {
     pub lacks_files: bool,
     pub lacks_renames: bool,
     pub list: Vec<ListedFile>,
-    /// Link to the first file after the list.
+    /// Link to the first file that the file list omits.
     pub rest: Option<String>,
     pub files: Vec<ShownFile>,
     pub pages: Pages,
@@ -55,7 +56,7 @@ pub struct ListedFile {
 }
 
 pub struct ShownFile {
-    /// Position among the files of all pages.
+    /// Index of the file in the whole diff.
     pub number: usize,
     pub status: String,
     pub path: Html,
@@ -69,14 +70,14 @@ pub struct ShownFile {
     pub is_cut: bool,
 }
 
-/// The index of a file, and of a line of its hunks.
+/// The index of a file in the diff, and the index of a line in that file's hunks.
 type Position = (usize, usize);
 
 pub fn invalid_cursor<E>(_: E) -> Problem {
     ManagerError::InvalidCursor.into()
 }
 
-/// `ends` has the API's parameters for the two commits, and `first` is the link to the first page.
+/// Builds one page of a diff. `ends` is the query string that names the two commits, and `first` links to page one.
 pub async fn page(
     visitor: &Visitor,
     name: &str,
@@ -150,7 +151,7 @@ async fn rendered(
 ) -> Result<(Diff, Vec<ShownFile>, Option<Position>), Problem> {
     let (name, stop) = (name.to_owned(), Arc::new(AtomicUsize::new(0)));
     let stopped = Arc::clone(&stop);
-    // The timer also ends the work if the client has disconnected.
+    // The timer is a separate task, so that it still stops the highlighting after the client has disconnected.
     let timer = tokio::spawn(async move {
         tokio::time::sleep(COLOUR_DEADLINE).await;
         stop.store(1, Ordering::Relaxed);

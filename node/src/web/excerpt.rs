@@ -1,4 +1,4 @@
-//! Lines of a file, which the script adds around the matches of a result.
+//! Serves extra lines of a file, which the browser loads to expand the context around a match.
 
 use std::ops::RangeInclusive;
 
@@ -18,7 +18,6 @@ use crate::http::blocking;
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// Maximum number of lines in one request.
 const MAX_LINES: usize = 300;
 
 #[derive(Debug, Deserialize)]

@@ -14,11 +14,11 @@ use crate::api::search::{Count, FacetValue, Relation, SearchAnswer};
 
 /// Number of values that are visible before the list is unfolded.
 const SHOWN: usize = 8;
-/// Bytes of HTML for the values of all lists.
+/// Size limit for all facets together, in bytes of HTML.
 const PAGE_BYTES: usize = 36_000;
-/// Bytes of HTML for the list of folders.
+/// Size limit for the folder facet, in bytes of HTML.
 const FOLDER_BYTES: usize = 8_000;
-/// Bytes of the markup around a value.
+/// Estimated bytes of markup around a value.
 const VALUE_MARKUP: usize = 110;
 /// The qualifiers that have a facet, in display order.
 const QUALIFIERS: [&str; 5] = ["repo", "lang", "topic", "author", "updated"];
@@ -34,7 +34,7 @@ pub struct List<'q> {
 }
 
 impl<'q> List<'q> {
-    /// Returns the lists of an answer with facets.
+    /// Returns a list for each facet of an answer.
     pub fn all(narrowed: &'q Narrowed, about: About, answer: &SearchAnswer) -> Vec<Self> {
         // No filter can narrow a search for accounts.
         if about.is_of_accounts() {
@@ -59,8 +59,8 @@ impl<'q> List<'q> {
         self.choice.as_ref().map(|choice| choice.replaced(&[]))
     }
 
-    /// Adds the values found by [`Self::wider_query`], in that answer's order, so that selecting a value does not move
-    /// it.
+    /// Merges in the answer to [`Self::wider_query`]. Values take the order of that answer, so that they keep their
+    /// positions when the visitor selects one.
     pub fn widen(&mut self, wider: &SearchAnswer) {
         let mut values = values_of(self.qualifier, self.about, wider);
         for (value, count) in self.values.drain(..) {
@@ -165,7 +165,7 @@ pub fn values_of(qualifier: &str, about: About, answer: &SearchAnswer) -> Vec<(S
 
 struct Facet {
     name: &'static str,
-    /// Whether several values can be chosen.
+    /// Whether the values have checkboxes, so that several can be selected.
     has_boxes: bool,
     values: Vec<Value>,
     more: Vec<Value>,

@@ -37,7 +37,6 @@ const MAX_SHOWN: usize = 8 << 20;
 const MAX_PARSED: usize = 64 << 10;
 /// Time limit for parsing; after it, the file is highlighted by the lexer.
 const COLOUR_DEADLINE: Duration = Duration::from_millis(400);
-/// Entries of a folder per page.
 const PAGE_ENTRIES: usize = 500;
 
 #[derive(Debug, Default, Deserialize)]
@@ -45,16 +44,16 @@ pub struct FileParameters {
     #[serde(default)]
     pub rev: String,
     cursor: Option<String>,
-    /// The query whose matches are marked, or the input of the file finder or name lookup.
+    /// Depending on the page: the query whose matches are marked, the file finder's input, or the name to look up.
     #[serde(default)]
     pub q: String,
-    /// The fragment of a page that the script requests.
+    /// Names a fragment to send instead of the whole page, for requests from the browser's script.
     #[serde(default)]
     pub part: String,
     /// The kind of page that the menu of branches links to.
     #[serde(default)]
     pub page: String,
-    /// The position of the name in `q`.
+    /// The position of the name that is looked up.
     pub line: Option<u32>,
     pub column: Option<u32>,
 }
@@ -215,7 +214,7 @@ struct ToolPage<'a> {
     content: Html,
 }
 
-/// Sends a form with its results: as a fragment to the script, and otherwise as a page.
+/// Sends the file finder or name lookup: as a fragment for the browser's script, and otherwise as a whole page.
 pub fn tool(
     visitor: &Visitor,
     repository: &Repository,

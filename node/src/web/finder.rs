@@ -20,9 +20,8 @@ use crate::api::search::SearchAnswer;
 use crate::http::blocking;
 use crate::http::problem::Problem;
 
-/// Maximum number of listed files.
 const MAX_LISTED: usize = 40;
-/// Maximum number of paths that one search contributes to the ranking.
+/// Maximum number of candidate paths from one search.
 const MAX_CANDIDATES: u64 = 1_000;
 /// Only this many characters at the end of the input are used.
 const MAX_TYPED: usize = 120;
@@ -125,7 +124,7 @@ async fn candidates(
     Ok(answers)
 }
 
-/// Returns a regular expression for the letters of a word, with `between` among them.
+/// Returns a regular expression for the letters of a word, separated by the pattern `between`.
 fn letters(word: &str, between: &str) -> String {
     let letters = word.chars().map(|letter| literal(letter.to_string().as_bytes()));
     letters.collect::<Vec<_>>().join(between)

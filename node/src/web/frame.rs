@@ -18,7 +18,7 @@ use crate::http::problem::Problem;
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
      img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// Markup whose texts are already escaped.
+/// HTML that is already escaped.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Html(pub String);
 
@@ -52,7 +52,7 @@ pub struct Frame {
     /// The query in the search box.
     pub query: String,
     pub name: Option<String>,
-    /// The tenant and principal, under which the browser stores recent searches.
+    /// The key under which the browser stores recent searches: the tenant and the principal.
     pub visitor: String,
     pub links: Vec<Link>,
     pub has_search: bool,

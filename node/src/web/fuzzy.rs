@@ -1,4 +1,4 @@
-//! Scores a path by how well typed letters fit it.
+//! Scores fuzzy matches of typed words against a path.
 
 use std::ops::Range;
 

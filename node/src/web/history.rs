@@ -19,7 +19,7 @@ use crate::http::problem::Problem;
 const AUTHOR_LENGTH: usize = 17;
 /// Maximum number of characters of a summary in a tooltip.
 const TOOLTIP_LENGTH: usize = 100;
-/// Limits of the texts of a row, in bytes of HTML.
+/// Size limits for a commit's author and summary, in bytes of HTML.
 const MAX_PERSON_BYTES: usize = 200;
 const MAX_SUMMARY_BYTES: usize = 400;
 
@@ -109,7 +109,8 @@ pub async fn history(
     page(&shown.place.frame(visitor), &shown)
 }
 
-/// Redirects to the commit that last changed a file. The index has only its author and date.
+/// Redirects to the commit that last changed a file. The commit is read from git, since the index stores only its
+/// author and date.
 pub async fn last_change(
     visitor: &Visitor,
     name: &str,
@@ -159,7 +160,7 @@ pub async fn origins(
     Ok(origins)
 }
 
-/// Links are percent-encoded, so they need no escaping. Writing to a string cannot fail.
+/// Renders one entry of the blame column. Its links are percent-encoded, so they need no HTML escaping.
 fn origin(name: &str, commit: &Commit, previous: Option<&PreviousLine>) -> Html {
     let mut html = Html::default();
     match previous {

@@ -127,7 +127,7 @@ fn rows_of(hunk: &Hunk) -> Vec<Row> {
     rows
 }
 
-/// Renders the lines from `first` on, in at most `room` bytes. `link` leads to the new version.
+/// Renders the lines from index `first` on, in at most `room` bytes. `link` is the URL of the file's new version.
 pub fn rows(
     file: &ChangedFile,
     link: Option<&str>,

@@ -10,7 +10,8 @@ pub fn search(query: &str) -> String {
     format!("/search?q={}", value(query))
 }
 
-/// Maximum length of an escaped query in a link to a file. Each line of a result repeats it.
+/// Longer queries, measured after escaping, are not added to file links, because every line of a result has such a
+/// link.
 const MAX_CARRIED_QUERY: usize = 300;
 
 /// Adds a query to the URL of a file's page, which then marks its matches.
@@ -53,7 +54,7 @@ pub fn part_of(name: &str, part: &str) -> String {
     format!("{}{SEPARATOR}{part}", repository(name))
 }
 
-/// Accepts only HTTP and HTTPS URLs, since the URL comes from a forge.
+/// Links to a page on a forge. The URL is untrusted, so only HTTP and HTTPS are accepted.
 pub fn forge(url: &str) -> String {
     let is_web = url.starts_with("https://") || url.starts_with("http://");
     if is_web { url.to_owned() } else { "/".to_owned() }

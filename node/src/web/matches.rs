@@ -16,7 +16,7 @@ pub struct Matches {
     /// The number of matches, or the reason why there are none.
     pub summary: String,
     pub first_line: Option<u32>,
-    /// Whether the file has more matches than marks.
+    /// Whether some matches in the file are not marked.
     pub is_cut: bool,
     /// Link to the results in all files.
     pub results: String,
@@ -82,7 +82,8 @@ fn ranges(results: &[&SearchResult]) -> Vec<(Range, bool)> {
     found
 }
 
-/// Offsets count the bytes of the file, so a decoded text is marked by lines and columns.
+/// Converts matches to marks. Match offsets refer to the file's original bytes, so a text that was decoded from another
+/// encoding is marked by line and column instead.
 fn marks(found: &[(Range, bool)], text: &str, is_decoded: bool) -> Vec<Mark> {
     let (mut characters, mut here) = (text.chars(), (1, 1));
     let mut offset = |position: Position| {

@@ -1,5 +1,5 @@
-//! The definitions and uses of a name in a file. If the request has no position, both are found by a search for the
-//! name, nearest first.
+//! The panel with the definitions and uses of a name. Without a position in the request, a text search for the name
+//! finds both, nearest first.
 
 use std::cmp::Reverse;
 
@@ -26,18 +26,17 @@ use crate::http::problem::Problem;
 
 /// Maximum length of a name, in bytes.
 const MAX_NAME: usize = 200;
-/// Maximum number of listed definitions.
 const MAX_DEFINITIONS: usize = 8;
 /// Maximum number of files that one search returns.
 const MAX_FILES: u64 = 20;
-/// The fragment with only the first page of references, which the script requests before the whole panel.
+/// The `part` that returns only a small first page of references. The browser requests it before the whole panel.
 const QUICK_PART: &str = "panel";
 
 /// A name, and the file in which it occurs.
 struct Lookup<'a> {
     visitor: &'a Visitor,
     scope: Scope,
-    /// The revision in links to this repository.
+    /// The revision to use in links to files of this repository.
     revision: String,
     path: &'a [u8],
     languages: Vec<&'static str>,

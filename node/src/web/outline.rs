@@ -3,7 +3,6 @@
 use aeterna_index::languages::Language;
 use aeterna_index::symbols::{Extractor, Limits, SymbolKind};
 
-/// Maximum number of definitions in an outline.
 const MAX_LISTED: usize = 2_000;
 /// Maximum size of a file that gets an outline.
 const MAX_BYTES: usize = 4 << 20;

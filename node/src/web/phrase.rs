@@ -1,4 +1,4 @@
-//! Shows the results for several words as one phrase, if there are any, instead of the results for the separate words.
+//! Finds out whether the words of a query occur as a phrase. The search page then shows only the phrase's results.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::http::AppState;
 use crate::http::answer::Collected;
 use crate::http::search::of_one_kind;
 
-/// Files that contain all the words are counted up to this number.
+/// Counting of the files that contain all the words stops at this number.
 const MAX_COUNTED: usize = 100;
 /// Time limit for each of the two searches. After it, a count is a lower bound.
 const TIME_LIMIT: Duration = Duration::from_secs(2);

@@ -8,14 +8,14 @@ use super::{filters, links, signature, text};
 use crate::api::navigation::{Confidence, Navigation, Place};
 use crate::api::search::{Count, Relation};
 
-/// Maximum number of listed uses per group and, below, per file.
+/// Maximum number of listed uses per group.
 pub const MAX_USES: usize = 200;
 pub const MAX_USES_OF_FILE: usize = 40;
 /// Maximum number of lines shown of a hover text.
 const MAX_HOVER_LINES: usize = 16;
 
 pub struct Definition {
-    /// Such as `method of Cart`.
+    /// A description such as `method of Cart`.
     pub kind: String,
     /// The path and line, prefixed with the repository if it is not the current one.
     pub place: String,
@@ -46,7 +46,7 @@ pub struct Group {
 #[template(path = "name_card.html")]
 pub struct Card {
     pub definitions: Vec<Definition>,
-    /// The text of a SCIP index, which replaces the signature.
+    /// Hover text from a SCIP index, shown instead of the signature.
     pub hover: Option<Html>,
 }
 
@@ -64,11 +64,12 @@ pub struct Panel {
     pub implementations: Vec<Definition>,
     pub has_more_implementations: bool,
     pub groups: Vec<Group>,
-    /// Whether more files contain the name and, below, whether the script is about to load some of them.
+    /// Whether unlisted files also contain the name.
     pub has_more_files: bool,
+    /// Whether the browser is about to load more uses.
     pub is_pending: bool,
     pub notes: Vec<String>,
-    /// Titles and links of the complete searches.
+    /// Titles and links of searches for all uses.
     pub searches: Vec<(&'static str, String)>,
 }
 
@@ -78,7 +79,7 @@ pub struct Origin<'a> {
     /// The revision as given in the page's URL.
     pub revision: &'a str,
     pub path: &'a str,
-    /// The revision in links to other files of the repository.
+    /// The revision to use in links to other files of the repository.
     pub searched: &'a str,
 }
 

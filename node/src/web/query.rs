@@ -215,7 +215,7 @@ pub fn scope(query: &str) -> String {
     all.map(|choice| &query[choice.place]).collect::<Vec<_>>().join(" ")
 }
 
-/// The units of an answer's document count and of its results.
+/// What an answer counts and what it lists, which differ for `select:repo`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Counting {
     Documents,

@@ -82,7 +82,7 @@ impl RepositoryView {
         }
     }
 
-    /// Also true while archiving is in progress.
+    /// Returns whether the repository is archived or being archived.
     pub fn is_archived(&self) -> bool {
         matches!(&*self.about.state, "archiving" | "archived")
     }

@@ -20,9 +20,8 @@ const PAGE_LINES: usize = 360;
 pub const PAGE_BYTES: usize = 100_000;
 /// Minimum number of bytes allotted to the lines of each file, as long as the page has space left.
 const FILE_BYTES: usize = 1_500;
-/// Bytes of the markup around a file's lines, without names and the query.
+/// Estimated bytes of markup around a file's lines, excluding its names and the query.
 const HEADING_BYTES: usize = 480;
-/// Maximum number of branch names shown for a file.
 const SHOWN_BRANCHES: usize = 3;
 
 /// Consecutive results from one repository.
@@ -46,9 +45,9 @@ pub struct Hit {
     pub path: Html,
     /// Language, number of matches and branches.
     pub about: Vec<String>,
-    /// The commit from which the script reads more lines; empty if the result is not a file.
+    /// The commit from which the browser loads more context lines; empty if the result is not a file.
     pub commit: String,
-    /// Link to the commit that last changed the file, if the query is about that change.
+    /// Link to the commit that last changed the file, if the query filters by that change.
     pub last_change: Option<String>,
     pub chunks: Vec<Vec<Line>>,
     /// The chunks that are hidden until the file is unfolded.

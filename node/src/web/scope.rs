@@ -1,4 +1,4 @@
-//! Searches that the pages of a repository make within one of its revisions.
+//! Searches within one revision of a repository, for that repository's pages.
 
 use std::fmt::Write;
 

@@ -51,8 +51,9 @@ const MATCHES: usize = 100;
 const LISTED_REPOSITORIES: u32 = 12;
 /// Maximum number of saved searches on the start page.
 const LISTED_SEARCHES: usize = 8;
-/// Number of changes shown on a page without results and, below, the time limit for finding them.
+/// Number of commits suggested on a page without results.
 const CHANGES: usize = 3;
+/// Time limit for finding the suggested commits.
 const HISTORY_DEADLINE: Duration = Duration::from_secs(2);
 /// Minimum number of plain words for which a page with many matches offers to search them as a question.
 const QUESTION_WORDS: usize = 4;
@@ -74,7 +75,7 @@ pub struct Search {
     part: Option<Fragment>,
 }
 
-/// A fragment of the page that the script requests.
+/// A fragment of the page, which the browser's script can request separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Fragment {
@@ -100,11 +101,12 @@ struct Results {
     switches: Vec<Switch>,
     total: String,
     groups: Vec<Group>,
-    /// The heading under which the results are folded, if the query is a question and they match only by accident.
+    /// Set if the query is a question, whose exact matches are accidental. The matches are then collapsed under this
+    /// heading.
     folded: Option<String>,
     /// A link to all results as CSV.
     export: Option<String>,
-    /// The query as a URL parameter, for the links that save it.
+    /// The URL-encoded query, for the links that save it.
     saving: String,
     /// Whether the query may be unfinished. The script then shows these results only after a pause in typing.
     is_doubtful: bool,
@@ -135,7 +137,7 @@ struct Nothing {
     /// Variants of the query with one filter removed, each with a link.
     fewer: Vec<(String, String)>,
     history: Option<InHistory>,
-    /// The name of the searched kind of document.
+    /// The noun for the kind of document that was searched, such as `file`.
     document: &'static str,
     searched: Searched,
 }
@@ -359,7 +361,7 @@ async fn nothing(visitor: &Visitor, query: &str) -> Result<Nothing, Problem> {
     })
 }
 
-/// Searches the history for a query without results. Failures are ignored, since the page works without these commits.
+/// Searches commit diffs for a query that matches no current file. Errors are ignored, since this is only a suggestion.
 async fn history(visitor: &Visitor, query: &str) -> Option<InHistory> {
     let query = in_history(query)?;
     let parameters = SearchParameters { q: query.clone(), ..SearchParameters::default() };

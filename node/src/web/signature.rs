@@ -1,4 +1,4 @@
-//! Cuts the signature of a definition, and the line of a use, out of a search result.
+//! Extracts the signature of a definition, or the line of a use, from a search result.
 
 use super::code::{Code, Mark};
 use super::frame::Html;

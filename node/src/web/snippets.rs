@@ -14,10 +14,11 @@ pub const SHOWN_CHUNKS: usize = 4;
 const SHOWN_LINES: usize = 12;
 /// Maximum number of bytes shown of a line.
 const LINE_BYTES: usize = 400;
-/// Bytes shown before the first match of a longer line.
+/// Bytes shown before the first match in a line that is truncated.
 const LEADING_BYTES: usize = 120;
-/// Bytes of the markup around a line, and around a chunk.
+/// Estimated bytes of markup around a line.
 const LINE_MARKUP: usize = 64;
+/// Estimated bytes of markup around a chunk.
 const CHUNK_MARKUP: usize = 32;
 
 pub struct Line {
@@ -28,7 +29,6 @@ pub struct Line {
     pub is_match: bool,
     /// The kind of definition whose name matches in this line.
     pub defines: Option<String>,
-    /// Whether the line was truncated.
     pub is_cut: bool,
 }
 
@@ -69,7 +69,7 @@ pub struct Snippets<'a> {
     /// Link to the file's page.
     pub page: &'a str,
     pub language: &'a str,
-    /// Whether lines without a match are shown too, and not only as context.
+    /// Whether all lines are shown, rather than only matches and their context.
     pub is_passage: bool,
     pub may_fold: bool,
 }

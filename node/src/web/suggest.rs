@@ -28,7 +28,6 @@ use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 use crate::http::search::{of_one_kind, request_of};
 
-/// Maximum number of suggestions.
 const MAX_SUGGESTIONS: usize = 8;
 /// Maximum numbers of saved searches, definitions, files and repositories for a plain word.
 const OF_PLAIN_WORD: [usize; 4] = [2, 3, 2, 2];
@@ -165,7 +164,7 @@ fn fixed(name: &str, value: &str) -> Vec<Suggestion> {
     found.map(|one| Suggestion::of_value(name, one, "")).collect()
 }
 
-/// Returns whether a name starts with the typed text, or is a language with it as an alias.
+/// Returns whether `name` starts with `typed`, or `typed` is an alias of the language `name`.
 fn begins(qualifier: &str, name: &str, typed: &str) -> bool {
     let is_alias = || Language::from_name(typed).is_some_and(|language| language.name() == name);
     name.to_lowercase().starts_with(typed) || qualifier == "lang" && is_alias()
@@ -184,7 +183,7 @@ fn counted_values(qualifier: &str, values: Vec<(String, Count)>, typed: &str) ->
     first.into_iter().chain(others).take(MAX_SUGGESTIONS).map(suggestion).collect()
 }
 
-/// Looks up names in the repositories that a query is about.
+/// Looks up names to suggest, within the repositories that the query selects.
 struct Names<'a> {
     visitor: &'a Visitor,
     /// The filters of the query that name repositories.

@@ -12,11 +12,10 @@ use crate::http::problem::Problem;
 
 /// Maximum number of open folders on a page.
 const MAX_DEPTH: usize = 16;
-/// Number of entries shown of an open folder, around the current path.
+/// Number of entries shown in an open folder, around the current path.
 const SHOWN_ENTRIES: usize = 60;
-/// Maximum number of entries of a folder that the script loads.
+/// Maximum number of entries sent when the visitor expands a folder.
 const MAX_LOADED: usize = 2_000;
-/// Number of folders that are read at once.
 const CONCURRENT_FOLDERS: usize = 4;
 
 /// The entries of one folder.
@@ -27,11 +26,11 @@ struct Level {
     /// Link to the entry that contains the current page.
     open: String,
     is_current: bool,
-    /// The level below the open entry.
+    /// The rendered contents of the open entry.
     below: Html,
     /// Link to the folder's own page.
     link: String,
-    /// Number of entries omitted before and, below, after the shown ones.
+    /// Number of entries omitted before the shown entries.
     before: usize,
     after: usize,
 }

@@ -9,7 +9,7 @@ use crate::api::repos::Repository;
 pub struct Upstream {
     pub host: String,
     pub link: String,
-    /// The anchors of one line and of a range, with `{1}` and `{2}` for the numbers.
+    /// URL fragments for one line and for a range of lines, with `{1}` and `{2}` as placeholders for the numbers.
     pub line: &'static str,
     pub range: &'static str,
 }

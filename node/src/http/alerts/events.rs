@@ -26,10 +26,10 @@ use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 use crate::http::repos::{NoParameters, limit_of};
 
-/// Time for which a test waits for its deliveries, and the interval at which it reads them.
+/// How long a test message waits for the outcomes of its deliveries.
 const TEST_TIMEOUT: Duration = SEND_TIMEOUT.saturating_add(Duration::from_secs(2));
 const TEST_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Number of recent deliveries that are searched for the deliveries of a test message.
+/// Number of an alert's newest deliveries that are scanned to find the test message.
 const TEST_DELIVERIES: u32 = 200;
 
 #[derive(Debug, Deserialize, IntoParams)]

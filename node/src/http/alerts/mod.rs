@@ -54,7 +54,7 @@ pub fn routes() -> OpenApiRouter<Arc<AppState>> {
         .routes(routes!(feed::feed))
 }
 
-/// A token that may only search, such as an agent's, must not make the server send code elsewhere.
+/// Needs the administration scope, so that a search-only token cannot make the server send code to other hosts.
 fn check_may_change(caller: &Caller) -> Result<(), Problem> {
     check_scope(caller, Scope::Administration)
 }

@@ -41,7 +41,8 @@ impl FromStr for Cursor {
 
 enum Step {
     Files(Vec<FileId>),
-    /// A search. If its results span several pages, files that match the `preferred` terms come first.
+    /// A search that has yet to run. If its results span several pages, files that match the `preferred` terms come
+    /// first.
     Search {
         query: String,
         cursor: Option<String>,
@@ -72,8 +73,8 @@ impl<'a> Candidates<'a> {
         self.steps.push_back(Step::Search { query, cursor: None, preferred });
     }
 
-    /// Returns the files found so far from `position` on. Searches for more only if there are none, so an empty result
-    /// marks the end of the list.
+    /// Returns the known files from `position` on, and searches for more only if there are none. An empty slice marks
+    /// the end of the list.
     pub fn starting_at(&mut self, position: usize) -> &[FileId] {
         while self.files.len() <= position
             && let Some(step) = self.steps.pop_front()
@@ -117,7 +118,7 @@ impl<'a> Candidates<'a> {
         }
     }
 
-    /// Returns the cursor of a position, for the name at an offset.
+    /// Returns the cursor for `position` in the list. `offset` is the byte offset of the name that is looked up.
     pub fn cursor(&mut self, position: usize, offset: u32) -> Cursor {
         self.starting_at(position);
         let add = |digest, bytes: &[u8]| xxh3_64_with_seed(bytes, digest);

@@ -25,7 +25,7 @@ const MEMORY_PER_BYTE: usize = 6;
 const MAX_DEFINITIONS_IN_FILE: usize = 100;
 const MAX_IMPLEMENTATIONS: usize = 5_000;
 
-/// The upload and number of a block.
+/// The id of an upload, and the number of a block in it.
 pub type BlockKey = (Uuid, u32);
 pub type Block = Arc<dyn Any + Send + Sync>;
 
@@ -42,7 +42,7 @@ impl Listing {
         Self { directory, by_path }
     }
 
-    /// Returns the number of a file, if the index was made from this content.
+    /// Returns a file's number in the index, if the indexer saw the same content as `source`.
     fn number(&self, path: &str, source: &Source) -> Option<u32> {
         let Directory { paths, contents, .. } = &self.directory;
         let at = self.by_path.binary_search_by_key(&path, |file| paths[*file as usize].as_str());
@@ -66,7 +66,6 @@ impl Index {
     }
 }
 
-/// A symbol of a SCIP index.
 #[derive(Clone)]
 pub struct Known {
     index: Index,
@@ -114,7 +113,7 @@ type Document = Rc<(Index, Vec<Occurrence>)>;
 
 pub struct Indexes<'a> {
     workspace: &'a Workspace,
-    /// The uploads of each root, in the order in which they are tried.
+    /// The uploads for each root of the workspace, in order of preference.
     uploads: RefCell<HashMap<u32, Rc<[Rc<Upload>]>>>,
     documents: RefCell<HashMap<FileId, Option<Document>>>,
 }
@@ -168,7 +167,7 @@ impl<'a> Indexes<'a> {
         self.workspace.gap("requestFailed", &message, Some(&upload.to_string()));
     }
 
-    /// Reads an index's data about a file, if the index was made from this content.
+    /// Reads the index's data about a file, if the indexer saw the same content.
     fn stored<T>(
         &self,
         index: &Index,

@@ -1,4 +1,4 @@
-//! Answers the resolver's requests for files with searches of the index.
+//! Implements the resolver's file lookups as index searches.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use aeterna_syntax::navigation::{FileId, Files, Kinds, ParsedFile, Paths, Search
 
 use super::workspace::{Found, HOME, Workspace, folder_of, symbol, word};
 
-/// Number of results among which the nearest ones are chosen.
+/// Number of search results from which the files nearest to the current file are chosen.
 const NEAREST_AMONG: usize = 100;
 
 impl Workspace {

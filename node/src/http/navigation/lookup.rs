@@ -18,12 +18,10 @@ use crate::http::problem::Problem;
 
 /// Time after which the resolver stops following imports and types.
 const RESOLVER_TIME: Duration = Duration::from_secs(10);
-/// Number of files in other repositories that are checked for the definition of a symbol that an index uses but does
-/// not define.
+/// Maximum number of files in other repositories that are checked for the definition of an external symbol.
 const MAX_EXTERNAL_FILES: usize = 20;
-/// Maximum number of places in one answer.
 pub const MAX_HITS: usize = 5_000;
-/// Number of searches, and of extra files, that the resolver may use per file with references.
+/// The resolver's budget grows by this many searches, and this many files, for each file on a page of references.
 const LIMITS_PER_FILE: usize = 4;
 /// Languages whose files use each other's definitions.
 const FAMILIES: &[&[&str]] = &[
@@ -32,7 +30,7 @@ const FAMILIES: &[&[&str]] = &[
     &["Java", "Kotlin", "Scala"],
 ];
 
-/// Returns the names of a language and of those related to it.
+/// Returns the names of the languages in the same family as `language`.
 pub fn family(language: Option<Language>) -> Vec<&'static str> {
     let Some(language) = language.map(Language::name) else { return Vec::new() };
     let family = FAMILIES.iter().find(|family| family.contains(&language));
@@ -74,7 +72,7 @@ pub struct Subject<'a> {
 }
 
 impl<'a> Subject<'a> {
-    /// Returns the name at the first of these offsets that is on a name.
+    /// Returns the first name that is found at one of these byte offsets.
     pub fn at(
         workspace: &'a Workspace,
         file: FileId,
@@ -151,7 +149,7 @@ impl<'a> Subject<'a> {
         hits
     }
 
-    /// Returns the definitions of the symbols, from their own index or else from another one.
+    /// Returns the definitions of the symbols, from their own SCIP index or else from the index of another repository.
     pub(super) fn exact_definitions(&self) -> Vec<Hit> {
         let mut hits = self.indexed_definitions(self.symbols.iter().cloned());
         let is_external =
@@ -202,7 +200,7 @@ impl<'a> Subject<'a> {
         self.indexed_definitions(symbols)
     }
 
-    /// Returns a term that selects the languages that can use the name.
+    /// Returns a query term for the languages that can refer to the name.
     pub(super) fn languages(&self) -> String {
         let family = family(self.workspace.source(&self.file).and_then(|source| source.language));
         let terms: Vec<String> = family.iter().map(|one| format!("lang:{}", quoted(one))).collect();

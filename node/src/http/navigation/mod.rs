@@ -48,7 +48,7 @@ const MAX_CONTEXT: u64 = 20;
 /// Maximum number of occurrences of `name` in the line that are tried.
 const MAX_TRIES: usize = 16;
 
-/// The limit and the caches of a node's lookups.
+/// The concurrency limit and the caches that all lookups on a node share.
 pub struct Navigator {
     lookups: Arc<Semaphore>,
     sources: Memory<SourceKey, Arc<Source>>,
@@ -203,7 +203,7 @@ fn home(repository: Repository, (revision, commit): &(String, String)) -> Root {
     Root { repository, revision, commit }
 }
 
-/// Returns the offsets that a position may mean, the nearest first.
+/// Returns the candidate byte offsets of the requested name in its line, the nearest first.
 fn offsets(source: &Source, position: &PositionParameters) -> Result<Vec<u32>, Problem> {
     let (start, line) = source.line(position.line).ok_or_else(|| {
         let detail = format!("`line` must be from 1 to {} in this file", source.lines());
@@ -235,7 +235,7 @@ fn offsets(source: &Source, position: &PositionParameters) -> Result<Vec<u32>, P
 /// The file in which a lookup starts.
 struct Start {
     file: FileId,
-    /// The name and the commit of its revision.
+    /// The name of the revision that was read, and its commit id.
     read: (String, String),
     context: u32,
 }

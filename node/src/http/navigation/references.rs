@@ -12,10 +12,10 @@ use super::workspace::{HOME, folder_of, word};
 use crate::api::navigation::Confidence;
 use crate::http::problem::Problem;
 
-/// Values of [`Page::bytes`] for a first page that must return quickly and, below, for other pages.
+/// [`Page::bytes`] for a first page that must return quickly.
 pub const QUICK_PAGE_BYTES: usize = 96 << 10;
 pub const PAGE_BYTES: usize = 4 << 20;
-/// Time after which a page ends, so that the resolver's own limit is not reached.
+/// Time limit for a page. It is shorter than the resolver's time limit.
 const PAGE_TIME: Duration = Duration::from_secs(5);
 /// The first page always includes the file with the name and the file with its definition, regardless of the limits.
 const FIRST_FILES: usize = 2;

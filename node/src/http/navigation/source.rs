@@ -6,7 +6,7 @@ use std::sync::Arc;
 use aeterna_syntax::languages::{Language, detect};
 use aeterna_syntax::navigation::ParsedFile;
 
-/// Maximum number of bytes of a line that are returned from the start of a name on and, below, before the name.
+/// Maximum number of bytes in an excerpt after the start of the name.
 const MAX_AFTER: usize = 300;
 const MAX_BEFORE: usize = 200;
 /// Estimated memory of a source besides its text, lines and names.
@@ -70,8 +70,8 @@ impl Source {
         Some(format!("{}{}{}", mark(first > 0), &line[first..end], mark(end < line.len())))
     }
 
-    /// Maps a range to another version of the file by the text of its line. Returns `None` unless that line occurs
-    /// equally often in both versions.
+    /// Maps a range to another version of the file by finding the text of its line there. Returns `None` unless that
+    /// line occurs equally often in both versions.
     pub fn moved_to(&self, other: &Self, range: &Range<u32>) -> Option<Range<u32>> {
         let (start, text) = self.line(self.position(range.start).0)?;
         let copies = |source: &Self| -> Vec<u32> {

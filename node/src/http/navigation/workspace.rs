@@ -38,10 +38,10 @@ const DEADLINE: Duration = Duration::from_secs(20);
 /// Maximum memory of the files of one lookup.
 const MAX_HELD_BYTES: usize = 96 << 20;
 const READ_AT_ONCE: usize = 4;
-/// The cost of a search, as the bytes of text that take about as long to parse.
+/// The work charged for one search: parsing this many bytes takes about as long.
 const SEARCH_BYTES: usize = 6 << 10;
 const MAX_ITEMS_OF_GAP: usize = 10;
-/// The root of the repository that the lookup starts in.
+/// Index of the [`Root`] in which the lookup starts.
 pub const HOME: u32 = 0;
 
 /// The repository, path and object id of a file. The id alone is not a safe key, because a repository may refer to an
@@ -63,7 +63,7 @@ pub struct Workspace {
     cancel: CancellationToken,
     deadline: Instant,
     roots: RefCell<Vec<Rc<Root>>>,
-    /// The roots by id; `None` if the repository cannot be read.
+    /// Maps repository ids to indexes into `roots`; `None` if the repository cannot be read.
     numbers: RefCell<HashMap<String, Option<u32>>>,
     /// The object id of each file that a search has found, and a commit that has it.
     found: RefCell<HashMap<FileId, (String, String)>>,
@@ -78,7 +78,6 @@ pub struct Workspace {
 pub struct Found {
     /// With `select:symbol`, a file is listed with the kind of each of its symbols.
     pub files: Vec<(FileId, Option<SymbolKind>)>,
-    /// The cursor of the next page.
     pub next: Option<String>,
 }
 
@@ -159,7 +158,7 @@ impl Workspace {
         Rc::clone(&self.roots.borrow()[number as usize])
     }
 
-    /// Notes why the answer may lack results.
+    /// Records a reason why the answer may be incomplete.
     pub fn gap(&self, reason: &str, message: &str, item: Option<&str>) {
         let items = item.map(str::to_owned).into_iter().collect();
         self.add_gap(Skipped { reason: reason.to_owned(), message: message.to_owned(), items });
@@ -276,7 +275,7 @@ impl Workspace {
         Some(file)
     }
 
-    /// Cached files are not read again, so the permission to read them is checked here.
+    /// Adds the repository of a result as a root. Read permission is checked here, because cached files bypass the API.
     fn add_root(&self, result: &SearchResult) -> Option<u32> {
         let repositories = self.state.manager.for_caller(&self.caller);
         let repository =
@@ -358,7 +357,6 @@ impl Workspace {
         Fetched::of(&self.state, repository, &file.path, read)
     }
 
-    /// Reads a file as it is in a commit.
     pub fn source_at(&self, file: &FileId, commit: &str) -> Option<Arc<Source>> {
         let repository = self.root(file.root).repository.id;
         let read = read(&self.state, &self.api, repository, &file.path, commit);
@@ -366,7 +364,7 @@ impl Workspace {
         self.readable(file, read.map(|(source, _)| source))
     }
 
-    /// Notes a failure to read a file, unless the file does not exist.
+    /// Converts a failed read to `None`, and records a gap unless the file does not exist.
     fn readable(&self, file: &FileId, read: Result<Arc<Source>, Problem>) -> Option<Arc<Source>> {
         match read {
             Ok(source) => return Some(source),

@@ -151,7 +151,6 @@ async fn run(
     }))
 }
 
-/// Returns the response for a refused query.
 fn without_results(problem: &Problem) -> Value {
     json!({
         "results": [],

@@ -8,7 +8,6 @@ use super::scan::{Parentheses, Token, tokens};
 use crate::http::zoekt::query::{Case, Pattern, Query, Scope, all_of, any_of, not};
 use crate::http::zoekt::regex;
 
-/// Maximum nesting of groups and negations.
 const MAX_DEPTH: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -261,7 +260,7 @@ impl Reader {
 }
 
 impl Run {
-    /// Joins the patterns.
+    /// Takes the collected words, and combines them as the pattern type requires.
     fn end(&mut self, kind: PatternType) -> Vec<Query> {
         let parts = std::mem::take(&mut self.0);
         let has_regex = parts.iter().any(|(_, is_regex)| *is_regex);

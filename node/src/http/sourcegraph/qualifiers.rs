@@ -118,7 +118,7 @@ fn in_quotes(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', r"\\").replace('"', "\\\""))
 }
 
-/// Checks a qualifier in this server's language.
+/// Checks that this server's parser accepts a translated qualifier.
 fn validate(term: &str) -> Result<(), String> {
     match query::parse(term, &ParseOptions::new(&AnyLanguage)) {
         Ok(_) => Ok(()),
@@ -160,7 +160,7 @@ fn repository(value: &str) -> Result<Meaning, String> {
     })
 }
 
-/// Makes the host at the start of a name's regular expression optional.
+/// Makes a leading host, such as `github.com/`, optional in a regular expression for repository names.
 fn without_host(name: &str) -> String {
     let (anchor, rest) = match name.strip_prefix('^') {
         Some(rest) => ("^", rest),

@@ -166,7 +166,7 @@ fn balanced_word_length(rest: &str) -> Option<usize> {
     (at > 0).then_some(at)
 }
 
-/// Returns the length of a parenthesised text, if `is_text` holds at the start of each word in it.
+/// Returns the length of a text in parentheses. Returns `None` unless `is_text` accepts the start of each word in it.
 fn parenthesised_length(rest: &str, is_text: impl Fn(&str) -> bool) -> Option<usize> {
     let (mut at, mut open) = (0, 0_usize);
     while let Some(c) = rest[at..].chars().next() {

@@ -5,14 +5,13 @@ use aeterna_index::languages::Language;
 use super::query::{Case, Pattern, Query, Scope, all_of, any_of, not};
 use super::regex;
 
-/// Maximum nesting of groups and negations.
 const MAX_DEPTH: usize = 100;
 
 /// A query term, or an option that applies to the enclosing list.
 enum Term {
     Query(Query),
     Case(Case),
-    /// Ordered by Zoekt's precedence.
+    /// `type:`. The variants of `ResultType` are ordered by their precedence in Zoekt.
     Type(ResultType),
 }
 
@@ -228,7 +227,7 @@ fn next_token(input: &str) -> Result<Option<Token>, String> {
     }))
 }
 
-/// Adds the text up to the closing quote.
+/// Appends the characters up to the closing quote to `text`.
 fn quoted(characters: &mut std::str::CharIndices<'_>, text: &mut String) -> Result<(), String> {
     while let Some((_, c)) = characters.next() {
         match c {

@@ -95,7 +95,7 @@ pub fn not(query: Query) -> Query {
 }
 
 impl Query {
-    /// Sets the case of all patterns that no inner `case:` has set.
+    /// Applies `case` to every pattern that does not have its own `case:`.
     pub fn set_case(&mut self, case: Case) {
         match self {
             Self::All | Self::Nothing | Self::Filter(_) => {}

@@ -6,7 +6,7 @@
 /// Characters that are escaped both outside and inside of classes.
 const OPERATORS: &str = r"\.+*?()|[]{}^$#&-~/";
 
-/// Named classes with capital letters.
+/// Named character classes that contain capital letters.
 const CLASSES_WITH_CAPITALS: [&str; 5] =
     ["[:alnum:]", "[:alpha:]", "[:upper:]", "[:word:]", "[:xdigit:]"];
 
@@ -39,7 +39,7 @@ pub fn translated(source: &str) -> String {
     written
 }
 
-/// Returns the literal text of an expression without operators.
+/// Returns the text that an expression matches, or `None` if the expression is not a plain literal.
 pub fn text_of(source: &str) -> Option<String> {
     let mut text = String::with_capacity(source.len());
     let mut characters = source.chars();

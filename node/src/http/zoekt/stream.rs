@@ -67,7 +67,7 @@ struct Files {
     sent: Mutex<Sent>,
 }
 
-/// Totals of the messages so far.
+/// Running totals over the messages sent so far.
 struct Sent {
     returned: Returned,
     /// Bytes of whole files that were read.

@@ -75,7 +75,6 @@ pub fn kind(bytes: &[u8]) -> Option<Kind> {
     KINDS.iter().find(fits).copied()
 }
 
-/// Returns the first bytes of a file.
 pub fn head(file: &File) -> Vec<u8> {
     let base64 = file.content_base64.as_deref().map(|all| all.get(..HEAD).unwrap_or(all));
     links::bytes(&file.content[..file.content.floor_char_boundary(HEAD)], base64)

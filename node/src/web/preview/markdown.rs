@@ -19,7 +19,7 @@ const OPTIONS: Options = Options::ENABLE_TABLES
     .union(Options::ENABLE_TASKLISTS)
     .union(Options::ENABLE_GFM);
 
-/// Writes the blocks from the byte `from`, until the page is full. Returns where the next page begins.
+/// Writes the blocks from byte offset `from` until the page is full. Returns the offset at which the next page begins.
 pub fn write_page(text: &str, from: usize, writer: &mut Writer<'_>) -> Option<usize> {
     blocks(text, writer, Some(from))
 }
@@ -124,7 +124,7 @@ impl Renderer<'_, '_> {
         }
     }
 
-    /// Opens exactly one element, or returns a leaf.
+    /// Handles a start tag: either opens exactly one element, or returns a [`Leaf`] to buffer.
     fn start(&mut self, tag: Tag<'_>) -> Option<Leaf> {
         let writer = &mut *self.writer;
         match tag {

@@ -29,7 +29,7 @@ use crate::api::repos::File;
 use crate::http::blocking;
 use crate::http::problem::Problem;
 
-/// Bytes of markup for one page of a document.
+/// Size limit for one page of a document, in bytes of HTML.
 const MAX_PAGE: usize = 90_000;
 /// Larger notebooks, in bytes, are shown as source.
 const MAX_NOTEBOOK: usize = 32 << 20;
@@ -39,9 +39,9 @@ const MAX_NOTEBOOK: usize = 32 << 20;
 #[serde(default)]
 pub struct View {
     rev: String,
-    /// Asks for the source, as on GitHub.
+    /// Requests the source instead of the preview, as on GitHub.
     plain: Option<String>,
-    /// A query whose matches are marked, which needs the source.
+    /// A query whose matches are marked. If it is not empty, the source is shown.
     q: String,
     /// Where a page of a long document begins: a byte offset in Markdown, a cell in a notebook.
     from: usize,
@@ -189,7 +189,7 @@ struct TooLargePage {
     preview: Preview,
 }
 
-/// Answers a request for a file's page when the API refuses to read the file.
+/// Builds the response for a file's page after the API has refused to read the file.
 pub async fn refused(
     visitor: &Visitor,
     location: &Location,

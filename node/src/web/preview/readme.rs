@@ -13,7 +13,7 @@ use crate::web::frame::Html;
 use crate::web::visitor::Visitor;
 use crate::web::{filters, links};
 
-/// Bytes of markup that a README shares with the entries of its folder.
+/// Size limit for a README and the folder's entries together, in bytes of HTML.
 const MAX_README: usize = 80_000;
 /// Minimum number of bytes of markup for a README, even below a long list of entries.
 const MIN_README: usize = 8_000;
@@ -35,11 +35,11 @@ pub struct Readme {
     link: String,
     /// The markup, or why the file cannot be shown.
     html: Result<Html, String>,
-    /// Links to the part that did not fit.
+    /// Link to the part of the README that did not fit.
     rest: Option<String>,
 }
 
-/// Renders the README among the entries of a folder. A failure is shown in its place.
+/// Renders a folder's README, if it has one. On failure, an error message is rendered instead.
 pub async fn readme(
     visitor: &Visitor,
     folder: Location,

@@ -13,7 +13,7 @@ use crate::web::links;
 const MAX_DEPTH: usize = 32;
 /// Bytes of text that are written between two checks of the limit.
 const CHUNK: usize = 200;
-/// Maximum number of bytes used of a heading for its id, and of an image's description.
+/// Heading ids and image descriptions use at most this many bytes of their text.
 const MAX_LABEL: usize = 300;
 const HEADINGS: [&str; 6] = ["h1", "h2", "h3", "h4", "h5", "h6"];
 
