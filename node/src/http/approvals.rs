@@ -82,7 +82,7 @@ pub async fn follow(state: Arc<AppState>) {
             Err(error) => {
                 let error = error.to_string();
                 if error != last_error {
-                    tracing::warn!(%error, "cannot add approved repositories; it is tried again");
+                    tracing::warn!(%error, "cannot add approved repositories; will retry");
                     last_error = error;
                 }
             }

@@ -9,7 +9,7 @@ pub async fn run<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Problem> {
     spawn_blocking(work).await.map_err(|error| {
-        tracing::error!(%error, "an answer cannot be made");
+        tracing::error!(%error, "a blocking task failed");
         Problem::internal()
     })
 }

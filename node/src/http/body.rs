@@ -57,7 +57,7 @@ impl<T> Sender<T> {
             Ok(Ok(())) => ControlFlow::Continue(()),
             Ok(Err(_)) => ControlFlow::Break(()),
             Err(_) => {
-                tracing::warn!(patience = ?self.patience, "a client takes its answer too slowly; it is broken off");
+                tracing::warn!(patience = ?self.patience, "response aborted: the client reads too slowly");
                 ControlFlow::Break(())
             }
         }

@@ -126,7 +126,7 @@ fn new_credential(body: CredentialRequest) -> Result<NewCredential, Problem> {
             client_secret: body.client_secret,
         },
         _ => {
-            let detail = "unknown kind; there are: password, ssh-key, github-app, oauth";
+            let detail = "unknown kind; expected one of: password, ssh-key, github-app, oauth";
             return Err(Problem::parameter("kind", detail));
         }
     };
@@ -182,7 +182,7 @@ fn key_file_error(text: &str) -> Option<&'static str> {
         );
     }
     text.trim_start().starts_with("PuTTY-User-Key-File").then_some(
-        "this is a key of PuTTY; convert it with `puttygen KEY.ppk -O private-openssh -o KEY`",
+        "this is a PuTTY key; convert it with `puttygen KEY.ppk -O private-openssh -o KEY`",
     )
 }
 

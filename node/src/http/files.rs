@@ -59,7 +59,7 @@ pub fn path_of(text: Option<String>, base64: Option<String>) -> Result<Option<Ve
         (None, Some(encoded)) => STANDARD
             .decode(encoded)
             .map(Some)
-            .map_err(|_| Problem::parameter("pathBase64", "`pathBase64` is no base64")),
+            .map_err(|_| Problem::parameter("pathBase64", "`pathBase64` is not valid base64")),
         (None, None) => Ok(None),
     }
 }

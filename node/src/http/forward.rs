@@ -214,7 +214,7 @@ pub async fn forward(
     let problem = match place {
         Location::Nowhere(reason) => Problem::shard_unavailable(reason),
         Location::Here | Location::There { .. } => Problem::shard_unavailable(
-            "the repository's shard is changing hands; try again in a moment".to_owned(),
+            "the repository's shard is moving to another node; try again in a moment".to_owned(),
         ),
     };
     Err((problem, Request::from_parts(parts, Body::from(body))))
@@ -302,7 +302,7 @@ async fn pass_on(
             Err(_) => {
                 return tracing::warn!(
                     ?patience,
-                    "a client takes a forwarded answer too slowly; it is broken off"
+                    "forwarded response aborted: the client reads too slowly"
                 );
             }
         }
@@ -324,7 +324,7 @@ fn too_many(state: &AppState, cluster: &Cluster) -> Problem {
 
 fn unavailable(node: &NodeName, shard: u32, status: &Status) -> Problem {
     Problem::shard_unavailable(format!(
-        "{node}, which owns the repository's shard {shard}, does not answer ({}); if it stays away, another node takes over: try again in a moment",
+        "{node}, which owns the repository's shard {shard}, does not answer ({}); if it stays unreachable, another node takes over: try again in a moment",
         status.message()
     ))
 }
@@ -359,22 +359,23 @@ pub async fn answer(
     router: &Router,
     message: proto::ForwardRequest,
 ) -> Result<Response, Status> {
-    let shard = message.shard.ok_or_else(|| Status::invalid_argument("no shard is named"))?;
+    let shard = message
+        .shard
+        .ok_or_else(|| Status::invalid_argument("the forwarded request names no shard"))?;
     cluster.check_owned(shard)?;
     let repository = match message.repository_id.as_str() {
         "" => None,
         id => Some(RepositoryId(
-            Uuid::parse_str(id)
-                .map_err(|_| Status::invalid_argument("the repository's id is none"))?,
+            Uuid::parse_str(id).map_err(|_| Status::invalid_argument("invalid repository id"))?,
         )),
     };
     let method = Method::from_bytes(message.method.as_bytes())
-        .map_err(|_| Status::invalid_argument("the method is none"))?;
+        .map_err(|_| Status::invalid_argument("invalid HTTP method"))?;
     let mut request = Request::builder()
         .method(method)
         .uri(message.uri)
         .body(Body::from(message.body))
-        .map_err(|_| Status::invalid_argument("the path is none"))?;
+        .map_err(|_| Status::invalid_argument("invalid request path"))?;
     put_headers(&message.headers, request.headers_mut());
     if let Ok(id) = HeaderValue::from_str(&message.request_id) {
         request.headers_mut().insert(REQUEST_ID, id);

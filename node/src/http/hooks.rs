@@ -59,16 +59,16 @@ impl MessageBudget {
         let mut parts = body.into_data_stream();
         while let Some(part) = parts.next().await {
             let part = part.map_err(|error| {
-                unread(StatusCode::BAD_REQUEST, format!("the body broke off: {error}"))
+                unread(StatusCode::BAD_REQUEST, format!("cannot read the body: {error}"))
             })?;
             if whole.len() + part.len() > MAX_MESSAGE {
-                let detail = format!("a message of a forge has at most {MAX_MESSAGE} bytes");
+                let detail = format!("a webhook message may have at most {MAX_MESSAGE} bytes");
                 return Err(unread(StatusCode::PAYLOAD_TOO_LARGE, detail));
             }
             let bytes = part.len() * if is_form { 2 } else { 1 };
             let more = u32::try_from(bytes).unwrap_or(u32::MAX);
             let more = Arc::clone(&self.0).try_acquire_many_owned(more).map_err(|_| {
-                let detail = "the server has no room for more messages of forges; send it again";
+                let detail = "too many webhook messages are in progress; send this one again";
                 Problem::unavailable("too-many-messages", detail)
             })?;
             match &mut room {
@@ -124,7 +124,7 @@ pub async fn take(
     };
     // Verifying and parsing a large message takes a while.
     let read = tokio::task::spawn_blocking(read).await.map_err(|error| {
-        tracing::error!(%error, "a message of a forge cannot be read");
+        tracing::error!(%error, "cannot parse a webhook message");
         Problem::internal()
     })?;
     let (message, delivery) = read?;
@@ -139,7 +139,7 @@ pub async fn take(
     match tokio::time::timeout(ANSWER_WITHIN.saturating_sub(since.elapsed()), handling).await {
         Ok(Ok(handled)) => handled?,
         Ok(Err(error)) => {
-            tracing::error!(%error, "a message of a forge cannot be handled");
+            tracing::error!(%error, "cannot handle a webhook message");
             return Err(Problem::internal());
         }
         Err(_) => {}
@@ -195,13 +195,13 @@ async fn handle(
 ) -> Result<(), ManagerError> {
     let handled = state.forges.handle_webhook(connection, message).await;
     if let Err(error) = &handled {
-        tracing::warn!(%connection, %error, "a message of a forge is not followed");
+        tracing::warn!(%connection, %error, "cannot apply a webhook message");
     }
     if let Some(delivery) = delivery {
         let ended = state.manager.catalog().end_delivery(&delivery, handled.is_ok()).await;
         if let Err(error) = ended {
             // If the forge sends the message again, it will be handled again.
-            tracing::warn!(%connection, %error, "cannot record a message of a forge");
+            tracing::warn!(%connection, %error, "cannot record a webhook delivery");
         }
     }
     handled

@@ -52,7 +52,7 @@ impl InProcess {
         let answer = self.ask(Method::GET, &uri, None).await?;
         let file = blocking::run(move || serde_json::from_slice(&answer)).await?;
         file.map_err(|error| {
-            tracing::error!(%error, "a file of the API cannot be read");
+            tracing::error!(%error, "cannot parse a file response of the API");
             Problem::internal()
         })
     }
@@ -74,7 +74,7 @@ impl InProcess {
         let request = request.extension(SignedIn(Arc::clone(&self.caller)));
         let request = request.body(Body::from(body.unwrap_or_default()));
         let request = request.map_err(|error| {
-            tracing::error!(%error, uri, "a request within the process has no valid URL");
+            tracing::error!(%error, uri, "invalid URL in an in-process request");
             Problem::internal()
         })?;
         let response = match self.api.clone().oneshot(request).await {
@@ -92,13 +92,13 @@ impl InProcess {
         let retry_after = response.headers().get(header::RETRY_AFTER);
         let retry_after_seconds = retry_after.and_then(|value| value.to_str().ok()?.parse().ok());
         let body = to_bytes(response.into_body(), MAX_ANSWER).await.map_err(|error| {
-            tracing::warn!(%error, "an answer of the API cannot be read");
+            tracing::warn!(%error, "cannot read an API response");
             Problem::unavailable("answer-broken-off", "the answer was broken off; try again")
         })?;
         if is_problem {
             // The response was forwarded from the shard's owner, so it has no `Problem` extension.
             let body = serde_json::from_slice::<ProblemBody>(&body).map_err(|error| {
-                tracing::error!(%error, "a problem document of the API cannot be read");
+                tracing::error!(%error, "cannot parse an error response of the API");
                 Problem::internal()
             })?;
             let refusal = Refusal { body: Box::new(body), retry_after_seconds };

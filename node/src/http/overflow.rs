@@ -23,7 +23,7 @@ pub async fn shed(request: Request, next: Next) -> Response {
         true => next.run(request).await,
         false => Problem::unavailable(
             "too-many-connections",
-            "the node has as many connections as it serves (`http.max_connections`); try again in a moment",
+            "the node has reached its connection limit (`http.max_connections`); try again in a moment",
         )
         .into_response(),
     };

@@ -24,7 +24,7 @@ pub struct Problem {
 
 /// The errors that all forwarded routes share, for the OpenAPI document.
 #[derive(IntoResponses)]
-#[expect(dead_code, reason = "it only describes")]
+#[expect(dead_code, reason = "only the API description uses it")]
 pub enum ForwardingErrors {
     /// Too many requests are being forwarded; `Retry-After` says when to try again.
     #[response(status = 429, content_type = "application/problem+json")]
@@ -65,7 +65,7 @@ impl Problem {
 
     pub fn too_many_forwards(node: &str, most: u64) -> Self {
         let detail = format!(
-            "{node} has {most} repository operations of other nodes, or for them, to do already (`cluster.concurrent_forwards`); try again in a moment"
+            "{node} has {most} forwarded repository operations in progress (`cluster.concurrent_forwards`); try again in a moment"
         );
         Self::new(StatusCode::TOO_MANY_REQUESTS, "too-many-forwards", detail).retry_after(1)
     }
@@ -79,7 +79,7 @@ impl Problem {
         let mut problem = Self::new(
             StatusCode::SERVICE_UNAVAILABLE,
             INCOMPLETE,
-            "a part of what may match was left out, and requireComplete=true was asked for; \
+            "the search is incomplete, and requireComplete=true was set; \
              `skipped` says what and why",
         );
         problem.body.skipped = skipped;
@@ -181,12 +181,12 @@ fn of_status(status: StatusCode) -> Problem {
         StatusCode::NOT_FOUND => Problem::new(
             status,
             "not-found",
-            "there is nothing at this path; /openapi.json lists what there is",
+            "there is nothing at this path; /openapi.json lists all routes",
         ),
         StatusCode::METHOD_NOT_ALLOWED => Problem::new(
             status,
             "method-not-allowed",
-            "this path does not take this method; the Allow header lists those it takes",
+            "method not allowed for this path; the Allow header lists the allowed methods",
         ),
         StatusCode::PAYLOAD_TOO_LARGE => Problem::new(
             status,

@@ -87,7 +87,7 @@ pub fn limit_of(limit: Option<i64>) -> Result<u32, Problem> {
 
 fn decode_cursor(cursor: &str) -> Result<Vec<u8>, Problem> {
     URL_SAFE_NO_PAD.decode(cursor).map_err(|_| {
-        Problem::parameter("cursor", "the cursor was not made by this list; start without it")
+        Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
     })
 }
 
@@ -110,7 +110,7 @@ pub async fn list(
     }
     let after = parameters.cursor.as_deref().map(decode_cursor).transpose()?;
     let after = after.map(String::from_utf8).transpose().map_err(|_| {
-        Problem::parameter("cursor", "the cursor was not made by this list; start without it")
+        Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
     })?;
     let filter = ListFilter {
         tenant: caller.tenant.clone(),

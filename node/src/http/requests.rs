@@ -114,7 +114,7 @@ pub async fn list(
     let wanted = parameters.state.map(|word| word.parse::<RequestState>()).transpose();
     let wanted = wanted.map_err(|error| Problem::parameter("state", error.to_string()))?;
     let after = parameters.cursor.as_deref().map(Uuid::parse_str).transpose().map_err(|_| {
-        Problem::parameter("cursor", "the cursor was not made by this list; start without it")
+        Problem::parameter("cursor", "invalid cursor for this list; start without a cursor")
     })?;
     let mut filter = RequestFilter {
         tenant: caller.tenant.clone(),
@@ -250,7 +250,8 @@ async fn decide(
             by.record(&state.access, action, &name.into(), is_own).await?;
             if !is_own {
                 let by = &request.requested_by;
-                let detail = format!("only {by}, who made the request, can cancel it; reject it");
+                let detail =
+                    format!("only {by}, who made the request, can cancel it; reject it instead");
                 return Err(Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail));
             }
         }
@@ -295,7 +296,9 @@ pub async fn approve(
                 Ok(id) => (request.repository, request.failure) = (Some(id), None),
                 Err(error) if error.is_final() => return Err(not_added(error)),
                 // The approval is stored, and any node can complete it later.
-                Err(error) => tracing::warn!(%error, "an approved repository is added later"),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot add an approved repository yet; will retry");
+                }
             }
         } else {
             match forward(&state, &by.caller, (id, place), repeated_approval(&request)?, Some(id))
@@ -304,7 +307,7 @@ pub async fn approve(
                 Ok(answer) => return Ok(answer),
                 Err((problem, _)) => {
                     let detail = problem.detail();
-                    tracing::warn!(detail, "an approved repository is added later");
+                    tracing::warn!(detail, "cannot add an approved repository yet; will retry");
                 }
             }
         }

@@ -186,7 +186,7 @@ pub async fn save_search(
     let SavedSearchRequest { query, description, shared_with: sharing } = request;
     let query = query.trim().to_owned();
     if query.is_empty() || query.contains(char::is_control) {
-        return Err(Problem::parameter("query", "a saved query is one line that is not empty"));
+        return Err(Problem::parameter("query", "a saved query must be one non-empty line"));
     }
     check_query(&query, state.config.max_query_bytes)?;
     parse(&query, &ParseOptions::new(&Linguist))

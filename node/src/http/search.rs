@@ -43,7 +43,7 @@ pub const MAX_WAITING: usize = 4096;
     (status = 400, description = "The query or a parameter is wrong", body = ProblemBody, content_type = "application/problem+json"),
     (status = 410, description = "The cursor has expired", body = ProblemBody, content_type = "application/problem+json"),
     (status = 429, description = "Too many searches run; try again after `Retry-After` seconds", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "`requireComplete` was asked for and something was left out", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "`requireComplete` is set and the search is incomplete", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn get_search(
     State(state): State<Arc<AppState>>,
@@ -61,7 +61,7 @@ pub async fn get_search(
     (status = 413, description = "The body is too large", body = ProblemBody, content_type = "application/problem+json"),
     (status = 415, description = "The body is not JSON", body = ProblemBody, content_type = "application/problem+json"),
     (status = 429, description = "Too many searches run; try again after `Retry-After` seconds", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "`requireComplete` was asked for and something was left out", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "`requireComplete` is set and the search is incomplete", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn post_search(
     State(state): State<Arc<AppState>>,
@@ -140,7 +140,7 @@ pub fn check_query(query: &str, max_bytes: u64) -> Result<(), Problem> {
             StatusCode::BAD_REQUEST,
             "query-too-long",
             format!(
-                "the query has {} bytes; at most {max_bytes} are taken (`search.max_query_bytes`)",
+                "the query has {} bytes; at most {max_bytes} are allowed (`search.max_query_bytes`)",
                 query.len()
             ),
         ));
@@ -211,7 +211,7 @@ impl<T> RunningSearch<T> {
 }
 
 fn panicked(metrics: &Metrics, error: &JoinError) -> Problem {
-    tracing::error!(%error, "a search ended without an answer");
+    tracing::error!(%error, "a search task failed");
     metrics.search_ended("failed");
     Problem::internal()
 }

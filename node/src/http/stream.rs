@@ -38,7 +38,7 @@ const BATCH_BYTES: usize = 128 << 10;
     (status = 400, description = "A parameter is wrong", body = ProblemBody, content_type = "application/problem+json"),
     (status = 410, description = "The cursor has expired", body = ProblemBody, content_type = "application/problem+json"),
     (status = 429, description = "Too many searches run", body = ProblemBody, content_type = "application/problem+json"),
-    (status = 503, description = "`requireComplete` was asked for and something was left out", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 503, description = "`requireComplete` is set and the search is incomplete", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn stream(
     State(state): State<Arc<AppState>>,

@@ -167,7 +167,7 @@ fn new_token(
 fn scope(name: &str) -> Result<Scope, Problem> {
     Scope::ALL.into_iter().find(|scope| scope.as_str() == name).ok_or_else(|| {
         let all = Scope::ALL.map(Scope::as_str).join(", ");
-        Problem::parameter("scopes", format!("unknown scope; there are: {all}"))
+        Problem::parameter("scopes", format!("unknown scope; expected one of: {all}"))
     })
 }
 

@@ -86,8 +86,9 @@ async fn answered(outcome: Result<impl Serialize + Send + 'static, Problem>) -> 
 }
 
 async fn run(by: &Requester, body: &[u8]) -> Result<ZoektReply, Problem> {
-    let asked: ZoektRequest = read(body)
-        .map_err(|error| refused(format!("the body is not a search in JSON: {error}")))?;
+    let asked: ZoektRequest = read(body).map_err(|error| {
+        refused(format!("the body is not a valid JSON search request: {error}"))
+    })?;
     if asked.q.is_empty() {
         return Err(refused("missing query"));
     }

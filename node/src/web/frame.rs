@@ -130,7 +130,7 @@ pub fn render_part(content: &impl Template) -> Result<String, Problem> {
 }
 
 fn unrendered(error: askama::Error) -> Problem {
-    tracing::error!(%error, "a page cannot be made");
+    tracing::error!(%error, "cannot render a page");
     Problem::internal()
 }
 

@@ -241,7 +241,7 @@ impl Workspace {
             let body =
                 self.api.ask(Method::POST, "/api/v1/search", Some(json(&parameters))).await?;
             serde_json::from_slice::<SearchAnswer>(&body).map_err(|error| {
-                tracing::error!(%error, "the answer of a search cannot be read");
+                tracing::error!(%error, "cannot parse a search response");
                 Problem::internal()
             })
         });

@@ -62,7 +62,7 @@ pub async fn sourcegraph_graphql(
             run(&state, caller, &api, &query).await
         }
         None => Err(refused(
-            "only what `src search` asks is answered here; see /openapi.json for the API of this server",
+            "only the GraphQL query of `src search` is supported; see /openapi.json for the API of this server",
         )),
     };
     let answer = match answer {

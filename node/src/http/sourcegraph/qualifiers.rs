@@ -190,7 +190,7 @@ fn revisions(value: &str) -> Result<Query, String> {
         if name.starts_with('^')
             || name.contains(|c: char| c.is_whitespace() || r#"?[\"()"#.contains(c))
         {
-            return Err(format!("`{name}` is no name of a branch, tag or commit"));
+            return Err(format!("`{name}` is not a valid branch, tag or commit name"));
         }
         any.push(Query::Filter(match name.contains('*') {
             true => format!("rev:{name}"),

@@ -36,8 +36,8 @@ async fn run(
     caller: &Arc<Caller>,
     body: &[u8],
 ) -> Result<ZoektListReply, Problem> {
-    let asked: ZoektListRequest =
-        read(body).map_err(|error| refused(format!("the body is no JSON for a list: {error}")))?;
+    let asked: ZoektListRequest = read(body)
+        .map_err(|error| refused(format!("the body is not a valid JSON list request: {error}")))?;
     let as_map = asked.opts.wants_map().map_err(refused)?;
     check_query(&asked.q, state.config.max_query_bytes)?;
     list(state, caller, parse::parse(&asked.q).map_err(refused)?, as_map).await

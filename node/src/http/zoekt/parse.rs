@@ -136,7 +136,7 @@ impl Parser<'_> {
                     Some(token) if !matches!(token.kind, Kind::Close | Kind::Or) => {
                         self.nested(|parser| parser.term(&token))?
                     }
-                    _ => return Err("`-` has nothing after it that it could exclude".to_owned()),
+                    _ => return Err("`-` must be followed by a term to exclude".to_owned()),
                 };
                 match term {
                     Term::Query(query) => Ok(Term::Query(not(query))),

@@ -36,7 +36,8 @@ pub async fn image(
     let media_type = binary::kind(&bytes).and_then(|kind| kind.image);
     let media_type =
         media_type.or_else(|| is_svg().then_some("image/svg+xml")).ok_or_else(|| {
-            let detail = "this is no image in PNG, JPEG, GIF, WebP, AVIF, BMP, ICO or SVG format";
+            let detail =
+                "this is not an image in PNG, JPEG, GIF, WebP, AVIF, BMP, ICO or SVG format";
             Problem::new(StatusCode::NOT_FOUND, "not-found", detail)
         })?;
     let headers = [
