@@ -19,9 +19,10 @@ use crate::api::problem::ProblemBody;
 use crate::api::repos::{Repository, Transition, TransitionList};
 use crate::api::usage::{DayUsage, RepositoryUsage, Usage};
 
-const DAYS: i64 = 30;
+const DEFAULT_DAYS: i64 = 30;
+/// Usage statistics are kept for this many days.
 const MAX_DAYS: i64 = 400;
-const LISTED: u32 = 1000;
+const MAX_REPOSITORIES: u32 = 1000;
 
 pub async fn shown(
     state: &AppState,
@@ -165,7 +166,7 @@ pub async fn usage(
     Authorized { caller, .. }: Authorized,
     Parameters(parameters): Parameters<UsageParameters>,
 ) -> Result<Json<Usage>, Problem> {
-    let days = parameters.days.unwrap_or(DAYS);
+    let days = parameters.days.unwrap_or(DEFAULT_DAYS);
     let days = u32::try_from(days).ok().filter(|_| (1..=MAX_DAYS).contains(&days));
     let days = days.ok_or_else(|| {
         Problem::parameter("days", format!("`days` must be from 1 to {MAX_DAYS}"))
@@ -173,8 +174,9 @@ pub async fn usage(
     let known = may_find(&state, &caller);
     let known = if finds_everything(&state, &caller) { None } else { Some(&known as _) };
     let repositories = state.manager.for_caller(&caller);
-    let (by_day, used) =
-        repositories.usage(parameters.repository.as_deref(), (days, LISTED), known).await?;
+    let (by_day, used) = repositories
+        .usage(parameters.repository.as_deref(), (days, MAX_REPOSITORIES), known)
+        .await?;
     Ok(Json(Usage {
         days: by_day.into_iter().map(DayUsage::from).collect(),
         repositories: used.into_iter().map(RepositoryUsage::from).collect(),

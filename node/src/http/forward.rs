@@ -41,9 +41,9 @@ const PART_BYTES: usize = 256 << 10;
 const HELD_BYTES: usize = 1 << 20;
 /// Capacity of the channel to the client, in parts.
 const PARTS_AHEAD: usize = 16;
-const DEADLINE: Duration = Duration::from_secs(30);
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a request waits for a new owner to open its shard.
-const OPENING: Duration = Duration::from_secs(3);
+const SHARD_OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause between attempts while the shard is being opened.
 const OPENING_PAUSE: Duration = Duration::from_millis(50);
 /// Headers that belong to one connection (RFC 9110, 7.6.1), or that each node sets itself.
@@ -152,7 +152,8 @@ pub async fn forward(
 ) -> Result<Response, (Problem, Request)> {
     let Some(cluster) = &state.cluster else { return Err((Problem::internal(), request)) };
     // If the catalog can answer as well, do not wait for the owner.
-    let retry_for = if is_answered_by_the_catalog(&request) { Duration::ZERO } else { OPENING };
+    let retry_for =
+        if is_answered_by_the_catalog(&request) { Duration::ZERO } else { SHARD_OPEN_TIMEOUT };
     // The permit bounds the memory that forwarded requests use.
     let Ok(_permit) = state.forwards.try_acquire() else {
         return Err((too_many(state, cluster), request));
@@ -229,7 +230,7 @@ async fn call(
 ) -> Result<Response, Status> {
     let request = || {
         let mut request = tonic::Request::new(message.clone());
-        request.set_timeout(DEADLINE.saturating_sub(started.elapsed()));
+        request.set_timeout(FORWARD_TIMEOUT.saturating_sub(started.elapsed()));
         request
     };
     let mut client = cluster.client(node, address)?;

@@ -29,7 +29,7 @@ use crate::api::problem::ProblemBody;
 use crate::api::{json, time_of};
 
 /// How long repeated renewal requests receive the same credential.
-const REMEMBERED: Duration = Duration::from_secs(60);
+const RENEWAL_REUSE_TIME: Duration = Duration::from_secs(60);
 
 fn provider(state: &AppState) -> Result<&Provider, Problem> {
     state.access.provider().ok_or_else(|| {
@@ -163,7 +163,7 @@ impl Renewals {
         let key = Session::hash(&session.session);
         let credential = {
             let mut all = self.0.lock();
-            all.retain(|_, renewal| renewal.begun.elapsed() < REMEMBERED);
+            all.retain(|_, renewal| renewal.begun.elapsed() < RENEWAL_REUSE_TIME);
             let begin = || Renewal { begun: Instant::now(), credential: Arc::default() };
             Arc::clone(&all.entry(key).or_insert_with(begin).credential)
         };

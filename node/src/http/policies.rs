@@ -29,8 +29,8 @@ use crate::api::access::{
 use crate::api::problem::ProblemBody;
 use crate::api::time_of;
 
-const LISTED: u32 = 100;
-const LISTED_DECISIONS: usize = 1_000;
+const MAX_VERSIONS: u32 = 100;
+const MAX_PREVIEW_DECISIONS: usize = 1_000;
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -77,7 +77,7 @@ pub async fn versions(
     State(state): State<Arc<AppState>>,
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<PolicyVersionList>, Problem> {
-    let versions = state.manager.catalog().policy_versions(None, LISTED).await;
+    let versions = state.manager.catalog().policy_versions(None, MAX_VERSIONS).await;
     let versions = versions.map_err(ManagerError::from)?;
     let versions = versions.into_iter().map(PolicyVersion::from).collect();
     Ok(Json(PolicyVersionList { versions }))
@@ -117,7 +117,7 @@ pub async fn replace(
 
 impl From<Preview> for PolicyPreview {
     fn from(preview: Preview) -> Self {
-        let decisions = preview.decisions.into_iter().take(LISTED_DECISIONS).map(|one| {
+        let decisions = preview.decisions.into_iter().take(MAX_PREVIEW_DECISIONS).map(|one| {
             let event = one.event;
             DecisionChange {
                 tenant: event.tenant,

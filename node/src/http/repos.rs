@@ -35,7 +35,7 @@ use crate::api::repos::{
 const DEFAULT_LIMIT: u32 = 100;
 const MAX_LIMIT: u32 = 1000;
 /// Maximum number of attempts to remove a repository's parts, as new ones may appear meanwhile.
-const REMOVALS: usize = 3;
+const MAX_REMOVAL_ATTEMPTS: usize = 3;
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -298,7 +298,7 @@ pub async fn remove(
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<StatusCode, Problem> {
     state.metrics.usage(&by.caller.tenant, "repoRemove");
-    let mut tries = REMOVALS;
+    let mut tries = MAX_REMOVAL_ATTEMPTS;
     loop {
         let repository = by.repository(&state, &id).await?;
         remove_further(&state, &by.caller, &repository).await?;

@@ -46,7 +46,7 @@ use crate::api::{json as written, links};
 const MATCHES: u64 = 500;
 /// Maximum number of values of each kind in a `filters` event.
 const FILTERS: usize = 24;
-const SILENCE: Duration = Duration::from_secs(5);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// The title of alerts about refused queries.
 const REFUSED: &str = "Unable To Process Query";
 
@@ -139,7 +139,9 @@ async fn run(
         Ok(())
     })?;
     // Sourcegraph's clients do not support comments, which usually keep event streams alive.
-    let alive = KeepAlive::new().interval(SILENCE).event(event("progress", &Progress::default()));
+    let alive = KeepAlive::new()
+        .interval(KEEP_ALIVE_INTERVAL)
+        .event(event("progress", &Progress::default()));
     let events = parts.parts(search).await?;
     Ok(Sse::new(events).keep_alive(alive).into_response())
 }

@@ -20,7 +20,7 @@ use tokio_rustls::server::TlsStream;
 use crate::certificates::{self, Purpose};
 use crate::config::Config;
 
-const CHECK_EVERY: Duration = Duration::from_secs(2);
+const RELOAD_POLL_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_FILE_BYTES: u64 = 1 << 20;
 /// Protocols by ALPN, the preferred one first.
 const PROTOCOLS: &[&[u8]] = &[b"h2", b"http/1.1"];
@@ -96,7 +96,7 @@ impl Tls {
         let mut loaded = self.first;
         let mut last_error = String::new();
         loop {
-            tokio::time::sleep(CHECK_EVERY).await;
+            tokio::time::sleep(RELOAD_POLL_INTERVAL).await;
             match self.refresh(loaded) {
                 Ok(now) => {
                     loaded = now;

@@ -12,11 +12,9 @@ pub const MAX_TOKENS: u64 = 20_000;
 pub const BYTES_PER_TOKEN: usize = 3;
 
 /// Bytes reserved for the closing sentence of a truncated answer.
-const ENDING: usize = 200;
-/// Maximum size of all notes together, in bytes.
-const NOTES: usize = 500;
-/// Bytes of punctuation around a note.
-const NOTE: usize = 8;
+const ENDING_BYTES: usize = 200;
+const MAX_NOTES_BYTES: usize = 500;
+const NOTE_PUNCTUATION_BYTES: usize = 8;
 
 /// The rows of a file or folder, below a title such as `owner/name:path`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +58,7 @@ impl Answer {
     /// Starts an answer of at most this many tokens.
     pub fn new(tokens: u64) -> Self {
         let tokens = usize::try_from(tokens).unwrap_or(usize::MAX);
-        let limit = tokens.saturating_mul(BYTES_PER_TOKEN).saturating_sub(ENDING);
+        let limit = tokens.saturating_mul(BYTES_PER_TOKEN).saturating_sub(ENDING_BYTES);
         Self { text: String::new(), limit, title: None, lines: HashSet::new(), notes: Vec::new() }
     }
 
@@ -116,7 +114,12 @@ impl Answer {
     }
 
     fn has_room(&self, bytes: usize) -> bool {
-        let notes = self.notes.iter().map(|note| note.len() + NOTE).sum::<usize>().min(NOTES);
+        let notes = self
+            .notes
+            .iter()
+            .map(|note| note.len() + NOTE_PUNCTUATION_BYTES)
+            .sum::<usize>()
+            .min(MAX_NOTES_BYTES);
         self.text.is_empty() || self.text.len() + notes + bytes <= self.limit
     }
 
@@ -152,8 +155,8 @@ impl Answer {
         if !self.notes.is_empty() {
             let mut notes = self.notes.join("; ").replace('\n', " ");
             // Notes that were added late may use the remaining space, and a third of the space reserved for the ending.
-            let left = self.limit.saturating_sub(self.text.len()) + ENDING / 3;
-            let most = left.min(NOTES) - 2 * NOTE;
+            let left = self.limit.saturating_sub(self.text.len()) + ENDING_BYTES / 3;
+            let most = left.min(MAX_NOTES_BYTES) - 2 * NOTE_PUNCTUATION_BYTES;
             if notes.len() > most {
                 notes.truncate(notes.floor_char_boundary(most));
                 notes.push('…');
@@ -198,7 +201,7 @@ mod tests {
         let (mut earlier, mut answers, mut shown) = (0, 0, 0);
         loop {
             let mut answer = Answer::new(MIN_TOKENS);
-            answer.note("x".repeat(2 * NOTES));
+            answer.note("x".repeat(2 * MAX_NOTES_BYTES));
             let next = answer.add(group("title", &rows), earlier);
             let cursor = Cursor {
                 results: 0,
@@ -227,7 +230,7 @@ mod tests {
         let rows: Vec<(u32, &str)> = (0..1000).map(|line| (line, "text")).collect();
         let mut answer = Answer::new(MIN_TOKENS);
         let rows = answer.add(group("title", &rows), 0).unwrap();
-        answer.note("x".repeat(2 * NOTES));
+        answer.note("x".repeat(2 * MAX_NOTES_BYTES));
         let cursor = Cursor { results: 100_000, rows, digest: u32::MAX, is_for_one_file: true };
         let text = answer.cut("100000 of at least 100000 results so far", cursor);
         assert!(text.len() <= MIN_TOKENS as usize * BYTES_PER_TOKEN, "{}", text.len());

@@ -12,7 +12,7 @@ use crate::api::access::{AuditEntry, AuditList};
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-const LISTED: u64 = 100;
+const PAGE_SIZE: u64 = 100;
 
 #[derive(Debug, Default, Deserialize)]
 pub struct AuditParameters {
@@ -79,10 +79,10 @@ pub async fn list(
         tracing::warn!(%error, "the audit page begins with the oldest records");
         Chain::EMPTY
     });
-    let after = wanted.cursor.unwrap_or(chain.end.sequence.saturating_sub(LISTED));
-    let asked = format!("/api/v1/audit?cursor={after}&limit={LISTED}");
+    let after = wanted.cursor.unwrap_or(chain.end.sequence.saturating_sub(PAGE_SIZE));
+    let asked = format!("/api/v1/audit?cursor={after}&limit={PAGE_SIZE}");
     let AuditList { records, next_cursor } = visitor.get(&asked).await?;
-    let older = (after > chain.start.sequence).then(|| after.saturating_sub(LISTED));
+    let older = (after > chain.start.sequence).then(|| after.saturating_sub(PAGE_SIZE));
     let rows = records.into_iter().rev().map(Row::from).collect();
     page(&visitor.frame("Audit").at("/audit"), &AuditPage { rows, newer: next_cursor, older })
 }

@@ -37,7 +37,7 @@ impl Outcome {
     }
 }
 
-const LISTED: usize = 100;
+const PAGE_SIZE: usize = 100;
 
 #[derive(Default)]
 struct Sent {
@@ -65,8 +65,8 @@ struct CredentialsPage {
 async fn shown(visitor: &Visitor, first: usize, sent: Sent) -> Result<Response, Problem> {
     let CredentialList { credentials } = visitor.get("/api/v1/credentials").await?;
     let place = credentials.iter().position(|credential| credential.id == sent.id);
-    let first = place.map_or(first, |place| place - place % LISTED);
-    let next = first.saturating_add(LISTED);
+    let first = place.map_or(first, |place| place - place % PAGE_SIZE);
+    let next = first.saturating_add(PAGE_SIZE);
     let [cursor, next] = [(first > 0, first), (next < credentials.len(), next)]
         .map(|(exists, number)| exists.then(|| number.to_string()));
     let pages = Pages::new("/credentials", cursor.as_deref(), next.as_deref());
@@ -74,7 +74,7 @@ async fn shown(visitor: &Visitor, first: usize, sent: Sent) -> Result<Response, 
         let end = credential.expires_at.as_deref().map(text::time).unwrap_or_default();
         (credential, end)
     };
-    let credentials = credentials.into_iter().skip(first).take(LISTED).map(with_end).collect();
+    let credentials = credentials.into_iter().skip(first).take(PAGE_SIZE).map(with_end).collect();
     let Sent { id, outcome, draft } = sent;
     let status = draft.status();
     let (draft, refused) =
