@@ -194,7 +194,7 @@ fn forget_times(value: &mut Value) {
             for (name, value) in fields {
                 match name.as_str() {
                     "durationMs" | "indexedAt" => *value = Value::Null,
-                    // The cursor contains the state of the index, which differs.
+                    // A cursor encodes the state of the index, which differs between servers.
                     "nextCursor" if !value.is_null() => *value = "one".into(),
                     _ => forget_times(value),
                 }
@@ -324,7 +324,7 @@ async fn check(case: &Case, repositories: &Path) {
 fn answers_are_those_of_a_server_without_the_hidden_repositories() {
     let repositories = tempfile::tempdir().unwrap();
     create_repositories(repositories.path());
-    // Each case starts a server.
+    // Few cases, because each case starts a server.
     let config = ProptestConfig { cases: 4, max_shrink_iters: 0, ..ProptestConfig::default() };
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let checked = TestRunner::new(config).run(&case(), |case| {

@@ -48,7 +48,7 @@ enum Position {
     End,
 }
 
-/// Buffers results in the format of the final output.
+/// Buffers one kind's results, already serialised for the final output.
 struct Buffer<'a> {
     output: &'a dyn Output,
     ranked: Mutex<Vec<Ranked>>,

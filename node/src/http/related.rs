@@ -29,7 +29,7 @@ use crate::api::search::{Alert, Count, Relation, SearchAnswer, SearchResult, Ski
 const ENOUGH_FILES: usize = 5;
 /// Maximum number of related results that follow matches.
 const MAX_RELATED: usize = 10;
-/// Time limit for related results that follow matches, within the deadline of the request.
+/// Time limit for the search that adds related results to exact matches. The request's deadline also applies.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
 
 /// Runs a search, and sends its matches to the output. Returns the remaining fields of the answer, with advice and

@@ -118,7 +118,7 @@ pub async fn list(
     Ok(write(api, results, &view, answer, from).await?.text())
 }
 
-/// Returns the first page for the words of a query as one phrase, if there are several and a file has the phrase.
+/// Searches the words of a query as one phrase. Returns `None` for a single word, or if no file contains the phrase.
 async fn as_phrase(api: &impl Api, page: &Page) -> Result<Option<Page>, Failure> {
     let Some(readings) = together(&page.query).filter(|_| !page.is_empty()) else {
         return Ok(None);

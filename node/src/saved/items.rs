@@ -54,7 +54,7 @@ fn words(kind: SavedKind) -> Words {
     }
 }
 
-/// `name` or `@owner/name`.
+/// An item's name as a user writes it: `name` or `@owner/name`.
 pub struct Reference {
     owner: Option<String>,
     pub name: String,

@@ -15,7 +15,6 @@ use crate::api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, Re
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 
-/// States that a list can be restricted to.
 const STATES: [&str; 4] = ["pending", "approved", "rejected", "cancelled"];
 
 #[derive(Debug, Default, Deserialize)]

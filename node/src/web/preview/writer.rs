@@ -207,7 +207,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Opens a link, or nothing if its destination is refused.
+    /// Opens an `a` element. If the destination is refused, the link's text is written without a tag.
     pub fn open_link(&mut self, link: &str) {
         match self.location.resolve(link, "file").filter(|_| !self.is_in("a")) {
             Some(Destination::Local(link)) => self.open("a", &[("href", &link)]),
