@@ -138,7 +138,7 @@ pub(crate) struct Writer<'a> {
     made: u32,
 }
 
-/// The repositories of a writer at the end of the run.
+/// The repositories that a writing client has at the end of the run.
 #[derive(Default)]
 pub(crate) struct WriterState {
     /// Repositories that were added and not certainly removed.

@@ -67,7 +67,7 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
         testbed.history.wrong(format!("{error:#}"));
     }
     logs(&testbed);
-    // The binary is large, and no longer needed.
+    // Remove the run's copy of the binary, which is large.
     fs::remove_file(&plan.program)?;
     let entries = testbed.history.finish()?;
     let verdict = check::judge(&entries, rules(options.replicas));

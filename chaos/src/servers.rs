@@ -37,7 +37,7 @@ impl Server {
         kill(self.pid()?, signal).with_context(|| format!("{signal} to {}", self.name))
     }
 
-    /// Ends the server, and waits until its next process accepts connections.
+    /// Sends the server a signal, and waits until its restarted process accepts connections.
     pub(crate) fn restart(&self, signal: Signal) -> Result<()> {
         let before = self.pid()?;
         self.signal(signal)?;

@@ -11,7 +11,7 @@ pub(crate) struct Recovery {
     pub(crate) fault: String,
     /// Number of searches through nodes that should have answered.
     pub(crate) searches: usize,
-    /// Number of those searches that got no complete answer.
+    /// Number of `searches` that got no complete answer.
     pub(crate) bad: usize,
     /// Seconds from the start of the fault to the end of the last search without a complete answer; 0 if there was
     /// none.

@@ -260,7 +260,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Recreates the Raft group from a node, as an operator would after the loss of a majority.
+    /// Recreates the Raft group from one node's disk, as an operator would after the loss of a majority.
     pub fn recover(&mut self, number: usize) -> anyhow::Result<()> {
         self.crash(number, RESTART, false)?;
         let slot = &self.slots[number];

@@ -36,7 +36,7 @@ fn put(image: &mut Vec<u8>, at: usize, bytes: &[u8]) {
     image[at..end].copy_from_slice(bytes);
 }
 
-/// A write that has not been synced, and the state before it.
+/// A write that has not been synced, with the content that it replaced.
 struct UnsyncedWrite {
     write: Write,
     length: usize,

@@ -1,5 +1,5 @@
-//! Runs one seed. In the first phase, all kinds of faults occur. In the second, they end and the
-//! cluster must settle.
+//! Simulates one seed. In the first phase, faults are injected. In the second, the faults end and the cluster must
+//! settle.
 
 use std::panic::catch_unwind;
 use std::sync::Arc;

@@ -81,7 +81,7 @@ fn allowed_histories_have_no_violations() {
         (12, commit(1)),
         (39, commit(1)),
         (18, commit(2)),
-        // Afterwards only that commit is allowed.
+        // Once the commit is reported as indexed, answers must have it.
         (50, commit(2)),
     ] {
         let searched = vec![search("searcher", begun, found(true, seen.clone()))];

@@ -73,7 +73,7 @@ pub struct NodeSample {
     pub detection_timeout: Option<Duration>,
 }
 
-/// Tracks the heartbeats and facts of all nodes.
+/// Tracks the heartbeat and the gossiped [`Facts`] of each node.
 pub struct Observer {
     me: ChitchatId,
     heartbeat_timeout: Duration,

@@ -81,7 +81,7 @@ impl PeerApi for Peers {
     }
 }
 
-/// Returns a request that the server also abandons after the deadline.
+/// Returns a request with a gRPC timeout, so that the server stops working on it after the deadline.
 fn with_deadline<T>(message: T, deadline: Duration) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(deadline);

@@ -14,7 +14,7 @@ const FAILURES: usize = 32;
 /// Maximum length in characters of a recorded failure message.
 const FAILURE_LENGTH: usize = 400;
 
-/// A step that is running or will be retried.
+/// An operation on a shard that is running or will be retried.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ActiveStep {
     pub step: Step,

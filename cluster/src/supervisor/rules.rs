@@ -24,7 +24,7 @@ pub struct Rules {
     /// How long a voter may be away after an orderly stop before it is replaced.
     pub stop_grace: Duration,
     /// Delay before the votes of stopping voters are handed over, when the remaining voters are not a majority. A
-    /// restarted node needs this time to announce its return.
+    /// restarted node needs this time to rejoin.
     pub departure_grace: Duration,
     /// How long stopping voters wait for successors to receive the log and take over their votes. After that, they are
     /// removed without successors.

@@ -1,4 +1,4 @@
-//! Starts the supervisor's tasks, and announces a restarted node's return.
+//! Starts the supervisor's tasks, and lets a restarted node rejoin the cluster.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Tests plans for generated clusters.
+//! Tests shard placement in randomly generated clusters.
 
 use std::collections::{BTreeMap, BTreeSet};
 

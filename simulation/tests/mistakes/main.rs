@@ -12,7 +12,7 @@ use clap::ValueEnum;
 
 const SEEDS: u64 = 400;
 
-/// Returns substrings of the failures that a bug causes.
+/// Returns substrings of the failure messages that a bug is expected to cause.
 fn signs(mistake: Mistake) -> &'static [&'static str] {
     match mistake {
         Mistake::NoEpochCheck => {

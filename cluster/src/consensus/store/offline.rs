@@ -14,12 +14,12 @@ use crate::consensus::types::{SnapshotMeta, Vote};
 /// Temporary folder in which [`Store::replace`] writes the new Raft file.
 const NEW_FOLDER: &str = "anew";
 
-/// Returns the backup name for the Raft file that `incarnation` replaces.
+/// Returns the name under which the old Raft file is kept when the group is recreated as `incarnation`.
 fn backup_name(incarnation: u32) -> String {
     format!("raft.before-{incarnation}.redb")
 }
 
-/// Renames the Raft file that `incarnation` replaces, and returns its new path.
+/// Renames the old Raft file to its backup name, and returns the new path.
 pub(crate) fn set_aside(folder: &Path, incarnation: u32) -> Result<PathBuf, ConsensusError> {
     let kept = folder.join(backup_name(incarnation));
     let renamed = fs::rename(folder.join(FILE), &kept).and_then(|()| sync_folder(folder));

@@ -18,7 +18,7 @@ const BALANCED_AT_ONCE: usize = 8;
 type Nodes = BTreeMap<NodeName, Node>;
 
 /// Returns commands that add new members and update changed ones. A leaving member is not added again here: it
-/// announces its return itself.
+/// proposes to rejoin by itself.
 pub(super) fn joins(situation: &Situation) -> Vec<Command> {
     let must_join = |name: &NodeName, peer: &PeerView| match situation.map.members().get(name) {
         None => peer.ready && !peer.draining,
@@ -55,8 +55,8 @@ pub(super) fn removals(situation: &Situation) -> Vec<Command> {
         .collect()
 }
 
-/// Returns commands that give shards new owners: one for all shards without a live owner, and one for each shard that
-/// moves.
+/// Returns commands that give shards new owners: one `Assign` for all shards without a live owner, and one `BeginMove`
+/// for each shard that moves.
 pub(super) fn owners(situation: &Situation) -> Vec<Command> {
     if situation.map.members().is_empty() || is_forming(situation) {
         return Vec::new();

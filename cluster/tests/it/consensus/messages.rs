@@ -82,7 +82,7 @@ async fn the_log_is_bounded_and_a_newcomer_gets_a_snapshot_in_pieces() {
     let pieces = group.net.sent.lock().unwrap().iter().filter(|sent| sent.0 == "snapshot").count();
     assert!(pieces > 1, "{pieces} pieces");
 
-    // Both nodes start from their snapshots; the new node must find the map in the one it received.
+    // Both nodes start from their snapshots; the new node must read the map from the snapshot that it received.
     group.restart(1).await;
     assert_eq!(capacity(&group.node(1).map(), 9), Some(700));
     group.restart(0).await;

@@ -143,7 +143,7 @@ async fn a_change_whose_leader_was_lost_is_finished_by_the_next() {
     let newcomer = group.id(3);
     group.status(leader, |status| status.matched.get(&newcomer).is_some_and(Option::is_some)).await;
 
-    // The joint configuration is committed, but the final one is lost.
+    // The joint configuration is committed, but the messages with the final configuration are dropped.
     let from = node(leader).address;
     *group.net.loss.lock().unwrap() = Some(Box::new(move |sender, _, payload| {
         let text = String::from_utf8_lossy(payload);

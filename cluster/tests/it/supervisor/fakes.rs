@@ -51,9 +51,9 @@ pub struct Fake {
     pub peers: Mutex<Arc<PeersView>>,
     pub raft: Mutex<RaftView>,
     pub commands: Mutex<Vec<Command>>,
-    /// How often node 0 has announced its return, which it does after each start.
+    /// How many times node 0 has proposed to rejoin, which it does after each start.
     pub returns: AtomicUsize,
-    /// How long the announcement of a return takes.
+    /// How long a proposal to rejoin takes.
     pub return_takes: Mutex<Duration>,
     pub changes: Mutex<Vec<String>>,
     /// Whether a quorum confirms that this node leads.

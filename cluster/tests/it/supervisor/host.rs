@@ -95,7 +95,7 @@ impl Host {
         *self.failures.lock().unwrap()
     }
 
-    /// Returns the maximum number of concurrent activations.
+    /// Returns the highest number of concurrent activations so far.
     pub fn most_at_once(&self) -> usize {
         self.at_once.lock().unwrap().1
     }

@@ -356,10 +356,10 @@ async fn a_node_rejoins_when_it_learns_of_its_earlier_departure() {
 async fn a_node_rejoins_after_a_departure_that_is_committed_late() {
     let fake = Fake::that_follows(2, 1);
     let node = start(fake, |host| host);
-    // The node announces its return even if its map does not show its departure, which may still be uncommitted.
+    // The node proposes to rejoin even if its map does not show its departure, which may still be uncommitted.
     let returns = |node: &Node| node.fake.returns.load(Ordering::Relaxed);
     node.until("it has said that it is back", |node| returns(node) > 0).await;
-    // The node announces its return only once.
+    // The node proposes to rejoin only once.
     sleep(Duration::from_secs(60)).await;
     assert_eq!(returns(&node), 1);
 }

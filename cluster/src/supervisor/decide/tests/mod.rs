@@ -50,7 +50,7 @@ fn peer(number: u64) -> PeerView {
     }
 }
 
-/// A simulated cluster with its own clock that carries out every decision.
+/// A simulated cluster that has its own clock and applies each of the leader's decisions.
 struct TestCluster {
     map: ShardMap,
     peers: PeersView,
