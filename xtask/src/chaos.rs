@@ -19,16 +19,15 @@ use crate::tools::{self, DebianProgram};
 use crate::{build, paths};
 
 pub(crate) const PROGRAM: &str = "aeterna-chaos";
-/// Name of the bridge between the nodes' hosts, and its address, at which the nodes reach the servers. The network has
-/// no other connections.
+/// Name of the bridge that connects the nodes' network namespaces. It has no route to other networks.
 const BRIDGE: &str = "chaos";
+/// The bridge's address, on which PostgreSQL and the S3 server listen.
 const SERVERS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 const NETWORK: &str = "10.77.0.0/24";
 const FOLDER_PREFIX: &str = "aeterna-chaos-";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Seed, minutes and copies of the short runs. They are long enough for most kinds of faults, in an order that depends
-/// on the seed.
+/// The short runs as [seed, minutes, replicas]. Each is long enough to inject most kinds of faults.
 const SHORT_RUNS: [[&str; 3]; 2] = [["4", "2.5", "1"], ["9", "2", "2"]];
 
 const IP: DebianProgram = DebianProgram {
@@ -62,16 +61,16 @@ pub(crate) struct Options {
     programs: Vec<PathBuf>,
 }
 
-/// Checks the requirements in advance: programs, and the permission to create networks.
+/// Checks in advance that the needed programs exist, and that network namespaces can be created.
 pub(crate) fn prepare() -> Result<()> {
     tools::debian_program(&IP)?;
-    // The network disappears with the thread that created it.
+    // The trial namespace is destroyed when its thread exits.
     let tried = std::thread::spawn(new_network).join();
     tried.map_err(|_| anyhow!("the test of network namespaces panicked"))?
 }
 
-/// Returns the short runs that are part of the tests. Each is a separate process, because a process cannot leave the
-/// new network.
+/// Returns the commands for the short runs of the test suite. Each run needs its own process, because it never leaves
+/// its network namespace.
 pub(crate) fn short_runs(xtask: &Path, aeterna: &Path, chaos: &Path) -> [Command; 2] {
     SHORT_RUNS.map(|[seed, minutes, replicas]| {
         let mut command = as_account(None, xtask);
@@ -83,7 +82,7 @@ pub(crate) fn short_runs(xtask: &Path, aeterna: &Path, chaos: &Path) -> [Command
 
 /// Builds the programs, and runs the test.
 ///
-/// Only the current thread enters the new network. Processes that it starts afterwards stay there.
+/// Only the current thread enters the new network namespace. Processes that it starts afterwards inherit it.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
     let section = children::section("what chaos needs");
@@ -138,7 +137,7 @@ fn folder(program: &Path, seed: u64) -> Result<PathBuf> {
     Ok(folder)
 }
 
-/// Moves this thread into a new network that only has a bridge. The network disappears with its last process.
+/// Moves this thread into a new network namespace that only has a bridge. The namespace ends with its last process.
 fn make_network() -> Result<()> {
     new_network()?;
     let address = format!("{SERVERS}/24");
@@ -160,11 +159,11 @@ fn new_network() -> Result<()> {
     )
 }
 
-/// Servers that are restarted whenever they end, as a platform would do.
+/// PostgreSQL and the S3 server, which are restarted whenever they exit.
 struct Supervised {
     postgres: Postgres,
     s3: S3,
-    /// Files with the servers' process ids.
+    /// Folder with the servers' pid files.
     folder: Folder,
 }
 
@@ -190,7 +189,7 @@ impl Supervised {
         write_atomically(&self.s3_pid(), self.s3.pid()?)
     }
 
-    /// Restarts the servers until the run ends.
+    /// Restarts any server that exits, until `running` exits.
     fn supervise(&mut self, mut running: Running) -> Result<std::process::ExitStatus> {
         loop {
             if running.has_ended()? {
@@ -208,7 +207,6 @@ impl Supervised {
     }
 }
 
-/// Replaces the file atomically, so that readers never see a partial one.
 fn write_atomically(path: &Path, pid: Pid) -> Result<()> {
     let new = path.with_extension("new");
     fs::write(&new, pid.to_string())?;

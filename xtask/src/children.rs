@@ -46,13 +46,12 @@ pub(crate) fn forward_signals() -> Result<()> {
     Ok(())
 }
 
-/// Prints the title of a section, which structures long logs.
+/// Prints a section title, and starts timing the section.
 pub(crate) fn section(title: &str) -> Section {
     println!("\n== {title}");
     Section { title: title.to_owned(), started: Instant::now() }
 }
 
-/// A section of the output with its start time.
 pub(crate) struct Section {
     title: String,
     started: Instant,
@@ -113,7 +112,7 @@ pub(crate) fn any_output(command: &mut Command) -> Result<Output> {
     Running::start(command.stdout(Stdio::piped()).stderr(Stdio::piped()))?.wait_with_output()
 }
 
-/// Returns an error with the command, unless `status` is a success.
+/// Fails with the command line in the message, unless `status` is a success.
 pub(crate) fn succeeded(command: &Command, status: ExitStatus) -> Result<()> {
     if let Some(signal) = interrupted() {
         bail!("stopped by signal {signal}");

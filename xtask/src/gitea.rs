@@ -94,7 +94,6 @@ impl Gitea {
         self.own()
     }
 
-    /// Changes the owner of the files to the server's account.
     fn own(&self) -> Result<()> {
         let Some(user) = &self.account else { return Ok(()) };
         let owner = format!("{}:{}", user.uid, user.gid);
@@ -116,8 +115,8 @@ impl Gitea {
         Ok(())
     }
 
-    /// Copies the repository `r0` of an owner in the database until there are `count` repositories, named `r` and a
-    /// number. Creating each through the API would take a second.
+    /// Duplicates the owner's repository `r0` in Gitea's database, as `r1`, `r2` and so on, until there are `count`.
+    /// Creating a repository through the API takes a second.
     pub(crate) fn multiply(&mut self, owner: &str, count: usize) -> Result<()> {
         let sqlite = tools::debian_program(&SQLITE)?;
         self.server = Server::new("Gitea", Signal::SIGTERM);

@@ -11,7 +11,7 @@ use crate::{children, paths};
 const PACKAGE_FILES: [&str; 2] = ["package.json", "package-lock.json"];
 
 pub(crate) struct Modules {
-    /// The folder `node_modules`.
+    /// The `node_modules` folder.
     pub(crate) folder: PathBuf,
     /// Names and versions, such as `oidc-provider 9.5.2`.
     pub(crate) packages: String,

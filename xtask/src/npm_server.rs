@@ -1,4 +1,4 @@
-//! A private server from npm packages for one test run, on a free loopback port.
+//! Runs a Node.js server for one test run, on a free loopback port.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! A private PgBouncer in front of the PostgreSQL of a test run. It assigns a different session to each transaction.
+//! A private PgBouncer in transaction pooling mode, in front of the PostgreSQL of a test run.
 
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, TcpStream};

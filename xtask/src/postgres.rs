@@ -39,7 +39,7 @@ pub(crate) struct Postgres {
     programs: PathBuf,
     address: SocketAddr,
     network: Option<String>,
-    /// Further settings as `NAME=VALUE`.
+    /// Additional settings as `NAME=VALUE`.
     settings: Vec<String>,
 }
 
@@ -49,7 +49,7 @@ impl Postgres {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST), None)
     }
 
-    /// Starts a cluster at another address, for clients in a network such as `10.77.0.0/24`.
+    /// Starts a cluster that listens on `address`, and accepts clients from `network`, such as `10.77.0.0/24`.
     pub(crate) fn start_at(address: IpAddr, network: Option<&str>) -> Result<Self> {
         Self::start_as(address, network, Vec::new())
     }
@@ -92,7 +92,6 @@ impl Postgres {
         Ok(postgres)
     }
 
-    /// Creates a server without data.
     fn new(
         folder: Folder,
         address: IpAddr,
@@ -116,7 +115,7 @@ impl Postgres {
         })
     }
 
-    /// Finds or installs the programs. Call this before a start in an environment where nothing can be installed.
+    /// Finds or installs the programs. Call this before entering a network namespace, where nothing can be downloaded.
     pub(crate) fn prepare() -> Result<()> {
         find_or_install().map(drop)
     }
@@ -230,7 +229,7 @@ impl Postgres {
         command.current_dir(&*self.folder).arg("-D").arg(data).args(["-p", &port.to_string()]);
         let sockets = format!("unix_socket_directories={}", self.folder.display());
         let address = format!("listen_addresses={}", self.address.ip());
-        // Only servers for a network are restarted with their data, and have to keep commits.
+        // Chaos tests, which set `network`, kill the server and must not lose commits.
         let commit =
             format!("synchronous_commit={}", if self.network.is_some() { "on" } else { "off" });
         for setting in [
@@ -262,7 +261,7 @@ fn wait_until_ready(log: impl Read + Send + 'static, file: &Path) -> Result<()> 
     std::thread::spawn(move || {
         for line in BufReader::new(log).lines().map_while(Result::ok) {
             let _ = writeln!(copy, "{line}");
-            // Once the server is ready, there is no receiver.
+            // Sending fails once the server is ready, because the receiver has been dropped.
             let _ = sender.send(line);
         }
     });

@@ -52,7 +52,7 @@ impl S3 {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST))
     }
 
-    /// Starts an empty server at another address.
+    /// Starts an empty server that listens on `address`.
     pub(crate) fn start_at(address: IpAddr) -> Result<Self> {
         let program = program()?;
         // SeaweedFS ignores SIGTERM for 20 s, and its data is deleted anyway.
@@ -65,7 +65,7 @@ impl S3 {
         Ok(s3)
     }
 
-    /// Finds or installs the program. Call this before a start in an environment where nothing can be installed.
+    /// Finds or installs the program. Call this before entering a network namespace, where nothing can be downloaded.
     pub(crate) fn prepare() -> Result<()> {
         program().map(drop)
     }

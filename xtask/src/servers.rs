@@ -1,4 +1,4 @@
-//! Shared code for the private servers of a test run, which stop with it and leave no files.
+//! Shared code for the servers of a test run. They stop when the run ends, and leave no files.
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -47,7 +47,7 @@ impl Server {
         running.stop(signal, STOP_DEADLINE)
     }
 
-    /// Returns whether the server was started and has ended.
+    /// Returns whether the server was started and has exited.
     pub(crate) fn has_ended(&mut self) -> Result<bool> {
         self.running.as_mut().map_or(Ok(false), Running::has_ended)
     }
@@ -73,8 +73,7 @@ pub(crate) fn attempt<T>(times: usize, mut start: impl FnMut() -> Result<T>) -> 
     start()
 }
 
-/// Restarts a server that has just ended. Its children may take a moment to exit, and until then keep its memory or
-/// ports.
+/// Restarts a server that has just exited, with retries: its children may still hold its shared memory or ports.
 pub(crate) fn start_again(mut start: impl FnMut() -> Result<Running>) -> Result<Running> {
     attempt(STARTS_AGAIN, || start().inspect_err(|_| std::thread::sleep(START_AGAIN)))
         .context("it does not start again")
@@ -156,7 +155,7 @@ fn sweep(folder_prefix: &str) {
         };
         let Ok(pid) = pid.parse() else { continue };
         if kill(Pid::from_raw(pid), None) == Err(nix::errno::Errno::ESRCH) {
-            // The folder may belong to another user, and does no harm.
+            // Errors are ignored, because the folder may belong to another user.
             let _ = fs::remove_dir_all(entry.path());
         }
     }

@@ -7,9 +7,8 @@ use anyhow::Result;
 use crate::{build, children, paths};
 
 pub(crate) const PROGRAM: &str = "aeterna-simulation";
-/// The tests simulate the seeds that once found a fault, and some others.
+/// Arguments for the test suite: the seeds that once found a bug, and 300 others.
 pub(crate) const ARGUMENTS_IN_TESTS: [&str; 3] = ["--regressions", "--seeds", "300"];
-/// Default number of seeds for this command.
 const SEEDS: u64 = 1_000;
 
 #[derive(clap::Args)]

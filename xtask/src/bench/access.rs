@@ -15,7 +15,7 @@ const BEGIN: &str = "<!-- written by `cargo xtask bench access`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench access`: end -->";
 /// Required decisions per second on one core.
 const DECISIONS: f64 = 50_000.0;
-/// Maximum time in milliseconds to determine a caller's visible repositories: the first time, and from the cache.
+/// Targets in milliseconds for determining a caller's visible repositories: (uncached, cached).
 const VISIBLE: (f64, f64) = (200.0, 1.0);
 
 /// Output of `access/examples/decisions.rs` for a set of policies.
@@ -28,10 +28,10 @@ struct Figures {
     cached_ms: f64,
 }
 
-/// Maximum time of a search with policies, as a multiple of one without.
+/// Target for the time of a search with policies, as a multiple of the time without policies.
 const SEARCH: f64 = 1.1;
 
-/// Output of `index/examples/visible.rs`. Times are means of the median times of several queries.
+/// Output of `index/examples/visible.rs`. Each time is the mean over several queries of the query's median time.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Searches {

@@ -15,7 +15,6 @@ use super::engines::aeterna::{self, Aeterna, Stage};
 use super::http::Client;
 use crate::{children, paths};
 
-/// The tasks, relative to the workspace.
 const TASKS: &str = "benches/agents/tasks.json";
 const INDEXING_DEADLINE: Duration = Duration::from_secs(1800);
 
@@ -38,7 +37,7 @@ pub(super) struct Options {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Suite {
-    /// The commit of each repository.
+    /// Commit ids by repository name.
     repositories: BTreeMap<String, String>,
     tasks: Vec<Task>,
 }
@@ -48,15 +47,14 @@ struct Suite {
 struct Task {
     repository: String,
     question: String,
-    /// Calls, each the name of a tool and its arguments.
+    /// Tool calls as (tool name, arguments).
     tools: Vec<(String, Value)>,
     /// Shell commands, which run in the repository.
     grep: Vec<String>,
-    /// Texts that the output of each side must contain.
+    /// Strings that both the tools' output and grep's output must contain.
     facts: Vec<String>,
 }
 
-/// The calls and output characters that an agent needs for a task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Cost {
     calls: usize,
@@ -142,7 +140,7 @@ fn replay(task: &Task, client: &Client, tree: &Path, transcript: bool) -> Result
     ])
 }
 
-/// Returns the cost of the outputs. Fails unless they contain all `facts` between them.
+/// Returns the cost of the outputs. Fails unless each of `facts` occurs in at least one output.
 fn cost(outputs: &[String], facts: &[String]) -> Result<Cost> {
     let is_missing = |fact: &&String| !outputs.iter().any(|output| output.contains(*fact));
     let missing: Vec<&String> = facts.iter().filter(is_missing).collect();

@@ -1,4 +1,4 @@
-//! `cargo xtask bench alerts`: measures what alerts cost a push, on a repository of this project's source files.
+//! `cargo xtask bench alerts`: measures how alerts slow down a push. The repository holds this project's source files.
 
 use std::fmt::Write;
 use std::fs;
@@ -90,7 +90,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Returns the query of an alert. All cover the repository, and only the first matches.
+/// Returns the query of an alert. Every query applies to the repository, but only the first one has matches.
 fn query(number: usize) -> String {
     match number % 10 {
         _ if number == 0 => TOKEN.to_owned(),
@@ -123,7 +123,7 @@ fn start(binary: &Path, folder: &Path, upstream: &Path, alerts: usize) -> Result
     })
 }
 
-/// Polls a route until its list has this length, and returns the time since `started`.
+/// Polls a route until the list in its response has the expected length, and returns the time since `started`.
 fn wait_for(
     client: &Client,
     (route, parameters): (&str, &[(&str, &str)]),

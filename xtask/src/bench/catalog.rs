@@ -1,4 +1,4 @@
-//! `cargo xtask bench catalog`: the database with a million repositories.
+//! `cargo xtask bench catalog`: measures catalog operations with a million repositories.
 
 use std::fmt::Write;
 use std::fs;
@@ -43,10 +43,11 @@ struct Jobs {
     tenants: u64,
     /// Time until all jobs had started.
     seconds: f64,
-    /// Number of jobs of the smallest tenant, the start time of its last one, and how many jobs of all tenants had
-    /// started by then.
+    /// Number of jobs of the smallest tenant.
     small: u64,
+    /// Time until the smallest tenant's last job had started.
     small_seconds: f64,
+    /// Number of jobs of all tenants that had started by `small_seconds`.
     within: u64,
     workers: u64,
     /// Peak number of concurrent jobs.
@@ -88,7 +89,7 @@ fn jobs_table(found: &Jobs) -> Result<String> {
     let mut text = format!("\n| {jobs} jobs of {tenants} tenants, due at once | |\n|---|---|\n");
     let word = |is_met| if is_met { "met" } else { "**missed**" };
     writeln!(text, "| all have started after {seconds:.0} s | |")?;
-    // Tenants take turns. The last start is recorded with some delay.
+    // Fair scheduling starts one job of each tenant in turn. The margin covers the delay in recording the last start.
     let is_fair = *within <= small * tenants * 3 / 2;
     writeln!(
         text,

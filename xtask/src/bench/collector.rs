@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Context, Result};
 
-/// Listens until this program ends.
+/// The collector runs until this program exits.
 pub(super) struct Collector {
     address: SocketAddr,
     bytes: Arc<AtomicU64>,

@@ -23,7 +23,6 @@ const IDENTITY: [&str; 8] = [
     "gc.auto=0",
 ];
 
-/// A tree of files, and a bare repository whose `HEAD` has exactly the same files.
 pub(crate) struct Corpus {
     pub(crate) name: String,
     pub(crate) tree: PathBuf,
@@ -31,7 +30,6 @@ pub(crate) struct Corpus {
     pub(crate) commit: String,
     /// Regular files of the commit, in git's order, relative to `tree`.
     pub(crate) files: Vec<PathBuf>,
-    /// Total size of the files.
     pub(crate) bytes: u64,
 }
 
@@ -47,7 +45,7 @@ pub(crate) struct Source {
 }
 
 impl Corpus {
-    /// Finds or creates the tree and the repository, and checks that they are the same.
+    /// Finds or creates the tree and the repository, and checks that they have the same files.
     pub(crate) fn prepare(source: &Source) -> Result<Self> {
         let cache = paths::cache()?.join("bench/corpora");
         fs::create_dir_all(&cache)?;
@@ -211,7 +209,7 @@ fn verify_same(tree: &Path, git_dir: &Path, cache: &Path) -> Result<()> {
         )
     };
     step(&["read-tree", "HEAD"])?;
-    // This fails if files differ, but the next step reports them by name. Without the refresh, it would report every
+    // The refresh fails if files differ; the next step lists those files. Without the refresh, it would list every
     // file.
     let _ = step(&["update-index", "-q", "--refresh"]);
     let changed = step(&["diff-files", "--name-only"])?;

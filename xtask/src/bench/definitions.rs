@@ -22,8 +22,8 @@ const QUERY: &str = "type:symbol /./ count:all timeout:60s";
 /// Maximum number of kinds of missing definitions that are listed per language.
 const NAMED_KINDS: usize = 4;
 
-/// Kinds of tags that are not useful as definitions, by ctags' names of languages: imports, parameters, ports, local
-/// variables, and texts that name nothing.
+/// Kinds of tags to ignore, by ctags' language name: imports, parameters, ports, local variables, and tags that are not
+/// names.
 const LEFT_OUT: &[(&str, &[&str])] = &[
     ("C#", &["typedef"]),
     ("C++", &["module"]),
@@ -130,7 +130,6 @@ pub(super) fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Returns the definitions that Aeterna finds in a repository.
 fn definitions(binary: &Path, data: &Path, repository: &Path) -> Result<Names> {
     if data.exists() {
         fs::remove_dir_all(data).with_context(|| format!("cannot remove {}", data.display()))?;
@@ -176,7 +175,7 @@ fn tags(ctags: &Path, repository: &Path) -> Result<Vec<Tag>> {
         bail!("{} failed: it wants to be Universal Ctags with JSON", ctags.display());
     }
     let lines = output.stdout.split(|byte| *byte == b'\n');
-    // Other lines describe the format, or name a file that is not UTF-8.
+    // Lines that do not parse are ctags' metadata, or have a file name that is not UTF-8.
     Ok(lines.filter_map(|line| serde_json::from_slice(line).ok()).collect())
 }
 
@@ -198,7 +197,7 @@ fn plain(name: &str) -> &str {
     if let Some(parts) = name.strip_suffix(':') {
         return parts.split(':').next().unwrap_or(parts);
     }
-    // Ruby's accessors for writing end in `=`.
+    // The names of Ruby's setters end in `=`.
     let name =
         name.strip_suffix('=').filter(|name| name.ends_with(char::is_alphanumeric)).unwrap_or(name);
     let last = name.rsplit(['.', '\\', '/', ':']).next();

@@ -28,10 +28,10 @@ const END: &str = "<!-- written by `cargo xtask bench forge`: end -->";
 const OWNER: &str = "bench";
 /// Word that occurs once in each repository.
 const WORD: &str = "needleofabench";
-/// Poll intervals while waiting for one change, and for all repositories. The second kind of poll costs more.
+/// Poll intervals: while waiting for one change, and while waiting for all repositories, which is costlier to check.
 const POLL_INTERVAL: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
 const DEADLINE: Duration = Duration::from_secs(3600);
-/// A repository is fetched again by every sync until its last push is this old.
+/// Every sync fetches a repository again until its last push is this old.
 const SETTLED: Duration = Duration::from_secs(25);
 
 #[derive(clap::Args)]
@@ -44,7 +44,7 @@ pub(crate) struct Options {
     aeterna: Option<PathBuf>,
 }
 
-/// Time and resources used: seconds, processor seconds of the server and of the forge, and bytes written.
+/// Elapsed seconds, processor seconds of the server (`own`) and of the forge, and bytes written.
 struct Spent {
     wall: f64,
     own: f64,
@@ -151,7 +151,6 @@ impl Bench {
         Ok(())
     }
 
-    /// Returns the number of matches.
     fn count(&self, query: &str) -> Result<u64> {
         let query = format!("{query} count:all");
         let found =

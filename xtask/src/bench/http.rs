@@ -10,7 +10,7 @@ use crate::children::Running;
 
 /// Longer than the slowest answer of any engine.
 const DEADLINE: Duration = Duration::from_secs(120);
-/// Larger than any expected answer. The limit guards against endless ones.
+/// Size limit in bytes, which guards against an endless response.
 const LARGEST_ANSWER: u64 = 4 << 30;
 
 /// A client that keeps its connection open between requests.
@@ -21,7 +21,7 @@ pub(crate) struct Client {
     authorization: Option<String>,
 }
 
-/// A complete answer, and the time until its last byte.
+/// A response, and the time until its last byte arrived.
 pub(crate) struct Answer {
     pub(crate) status: u16,
     pub(crate) body: Vec<u8>,
@@ -29,12 +29,12 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    /// Parses the body as JSON, if the status is a success.
+    /// Parses the body as JSON. Fails on an error status.
     pub(crate) fn json(&self) -> Result<serde_json::Value> {
         self.read()
     }
 
-    /// Parses the needed fields of the body, if the status is a success.
+    /// Deserialises the body into `T`. Fails on an error status.
     pub(crate) fn read<T: DeserializeOwned>(&self) -> Result<T> {
         if !(200..300).contains(&self.status) {
             bail!("status {}: {}", self.status, String::from_utf8_lossy(&self.body));
@@ -140,7 +140,6 @@ impl Client {
     }
 }
 
-/// Waits until `server` accepts connections at `address`.
 pub(crate) fn wait_for_listener(
     server: &mut Running,
     address: SocketAddr,

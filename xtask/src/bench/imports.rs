@@ -1,4 +1,4 @@
-//! Repositories that are derived from the corpus: a push to it, and copies with different content.
+//! Derives repositories from the corpus: new commits on top of it, and copies with different content.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -213,7 +213,7 @@ impl FastImport {
         Ok(())
     }
 
-    /// Starts a commit that follows the previous one of this import.
+    /// Starts a commit whose parent is the branch's previous commit. `seconds` is its Unix time.
     pub(super) fn commit_at(&mut self, branch: &str, message: &str, seconds: &str) -> Result<()> {
         writeln!(self.input, "commit {branch}")?;
         writeln!(self.input, "committer benchmark <benchmark@localhost> {seconds} +0000")?;
@@ -241,7 +241,7 @@ impl FastImport {
     }
 }
 
-/// Returns a path in git's C-like quotes.
+/// Returns a path quoted like a C string, as `git fast-import` expects.
 fn quoted(path: &Path) -> Vec<u8> {
     let mut quoted = vec![b'"'];
     for byte in path.as_os_str().as_bytes() {

@@ -21,18 +21,18 @@ pub(crate) struct Sets {
 }
 
 impl Sets {
-    /// Returns name, patterns, and whether complete answers are requested, too.
+    /// Returns each set as (name, patterns, whether to request all matches too).
     fn all(&self) -> [(&'static str, &[Pattern], bool); 3] {
         [
             ("literals", &self.literals, true),
             ("regexes", &self.regexes, true),
-            // These have millions of matches, which no user would request.
+            // These patterns have millions of matches, so no user would request all of them.
             ("no trigram", &self.without_trigrams, false),
         ]
     }
 }
 
-/// Numbers in place of paths, to save memory: a run has hundreds of answers, each with thousands of paths.
+/// Interns paths to save memory: a run has hundreds of answers, each with thousands of paths.
 #[derive(Default)]
 pub(crate) struct Paths {
     numbers: HashMap<String, u32>,
@@ -91,8 +91,8 @@ pub(crate) fn measure(
     Ok(figures)
 }
 
-/// Searches each engine for all patterns repeatedly, and records the times of the fastest pass. With `paths`, it also
-/// keeps the last answers of the most detailed kind that an engine supports.
+/// Runs all patterns on each engine in turn, and records the times of the fastest pass. With `paths`, it also keeps
+/// each engine's last answers, in the most detailed form that the engine supports.
 fn take_turns(
     asked: &mut [(&mut &mut dyn Engine, &mut Figures)],
     set: &str,
@@ -149,7 +149,7 @@ fn pass(
     Ok(times)
 }
 
-/// Returns the mean and maximum number of files that are read without matching.
+/// Returns the mean and maximum number of non-matching files that are read per pattern.
 fn mean_false_candidates(
     engine: &mut dyn Engine,
     patterns: &[Pattern],
@@ -189,7 +189,7 @@ fn summary(
     Latency { engine, set, want, times, slowest, in_vain: None }
 }
 
-/// Compares Aeterna's times with those of the scan, by pattern.
+/// Compares Aeterna's time for each pattern with that of ripgrep's full scan.
 pub(crate) fn against_scan(ours: &Answers, want: Want, scan: &Answers) -> AgainstScan {
     let mut slower = Vec::new();
     let mut worst_ratio: f64 = 0.0;
@@ -208,7 +208,7 @@ pub(crate) fn against_scan(ours: &Answers, want: Want, scan: &Answers) -> Agains
     AgainstScan { want: want.name().to_owned(), patterns, slower, worst_ratio }
 }
 
-/// Compares an engine's answers with those of the scan, by file, and finds reasons for differences.
+/// Compares an engine's matches in each file with ripgrep's, and explains the differences.
 pub(crate) fn agreement(
     engine: &str,
     answers: &Answers,
@@ -263,7 +263,7 @@ pub(crate) fn agreement(
     Agreement { engine: engine.to_owned(), patterns, same, reasons }
 }
 
-/// Returns the property of a file for which indexers skip it.
+/// Returns the likely reason why an indexer skipped a file.
 fn explain_difference(path: &Path) -> String {
     let Ok(bytes) = fs::read(path) else {
         return "it cannot be read".to_owned();

@@ -1,4 +1,4 @@
-//! Measures many concurrent clients, idle and while a repository is being indexed.
+//! Measures search latency with many concurrent clients, with and without indexing in the background.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -17,11 +17,11 @@ use super::patterns::Pattern;
 use super::results::Load;
 
 const CLIENTS: usize = 16;
-/// Pause between two searches, as people make. Without it, the clients would measure their own queue.
+/// A client's pause between two searches. Without it, the benchmark would mostly measure queueing.
 const PAUSE: Duration = Duration::from_millis(100);
 const IDLE: Duration = Duration::from_secs(20);
 const DEADLINE: Duration = Duration::from_secs(3600);
-/// Repository that is searched. The one that is being indexed is excluded, so that the work of a search stays the same.
+/// Searches are limited to this repository, so that indexing another repository does not add to their work.
 const SEARCHED: &str = "benchmark/searched";
 
 /// Measures first pages of the sampled literals.

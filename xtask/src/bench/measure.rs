@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::children;
 
-/// Resources that a program used from its start to its end.
+/// Resources that a program used over its lifetime.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Usage {
     /// Elapsed seconds.
@@ -38,7 +38,6 @@ pub(crate) struct Measured {
 }
 
 impl Measured {
-    /// Runs the program, and fails if it does.
     pub(crate) fn run(&self) -> Result<()> {
         let (program, arguments) = self.command.split_first().context("no program is named")?;
         let started = Instant::now();
@@ -66,7 +65,7 @@ impl Measured {
     }
 }
 
-/// Runs `command` to its end through `Measured`.
+/// Runs `command` to completion under [`Measured`].
 pub(crate) fn usage_of(command: &Command, folder: &Path) -> Result<Usage> {
     let result = folder.join("usage.json");
     let mut measured = Command::new(std::env::current_exe()?);
@@ -101,7 +100,6 @@ pub(crate) struct ProcessState {
     pub(crate) cpu: f64,
 }
 
-/// Reads a process's state from `/proc`.
 pub(crate) fn process_state(pid: Pid) -> Result<ProcessState> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))
         .with_context(|| format!("process {pid} is gone"))?;
@@ -146,7 +144,7 @@ pub(crate) fn folder_size(folder: &Path) -> Result<u64> {
     Ok(size)
 }
 
-/// Converts a number for tables, which need at most 53 bits.
+/// Converts a count for display. Benchmark figures fit into 53 bits, so no precision is lost.
 #[allow(clippy::cast_precision_loss, reason = "figures in tables need no more than 53 bits")]
 pub(crate) fn to_f64(number: u64) -> f64 {
     number as f64

@@ -16,7 +16,7 @@ use crate::children;
 const SAMPLED_FILES: usize = 1500;
 const NAMES: usize = 50;
 const CLICKS_OF_NAME: usize = 4;
-/// A word is skipped after this many clicks on it found no name. It is then a keyword, or common in comments.
+/// A word is skipped once this many clicks on it found no name, because it is probably a keyword or comment text.
 const MAX_MISSES: usize = 4;
 const SECOND_PAGES: usize = 20;
 /// The head of the table in `docs/navigation-accuracy.md`.
@@ -42,7 +42,6 @@ pub(super) struct Options {
 /// The sampled files that contain a word, each with the number of a line on which it occurs.
 type Uses = Vec<(String, usize)>;
 
-/// The measurements for one kind of request.
 #[derive(Default)]
 struct Row {
     /// Response times, each with the position of its click.
@@ -177,7 +176,7 @@ fn common_words(client: &Client, options: &Options) -> Result<Vec<(String, Uses)
     let found = get(client, "/api/v1/search", &[("q", &query)])?.json()?;
     let results = found["results"].as_array().context("the search has no results")?;
     let mut paths: Vec<&str> = results.iter().filter_map(|one| one["path"].as_str()).collect();
-    // The order mixes folders, and is the same in each run.
+    // Sorting by the reversed path mixes the folders, and gives the same order in every run.
     paths.sort_by_cached_key(|path| (path.chars().rev().collect::<String>(), *path));
     let route = format!("/api/v1/repos/{}/file", options.repo.replace('/', "%2F"));
     let mut words: HashMap<String, Uses> = HashMap::new();

@@ -41,7 +41,7 @@ pub(crate) fn without_trigrams() -> Vec<Pattern> {
         .collect()
 }
 
-/// Fixed regular expressions, each difficult in a different way.
+/// Fixed regular expressions, each expensive for a different reason.
 const FIXED: [&str; 6] = [
     r"kmalloc\([a-z]+, GFP_ATOMIC\)",
     "(read|write)_lock_irqsave",
@@ -51,7 +51,6 @@ const FIXED: [&str; 6] = [
     "0x[0-9a-f]{8}, 0x[0-9a-f]{8}",
 ];
 
-/// Samples patterns from the text files of a folder.
 pub(crate) struct Sampler<'a> {
     root: &'a Path,
     files: &'a [PathBuf],

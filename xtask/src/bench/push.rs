@@ -44,7 +44,6 @@ fn token(number: usize) -> Pattern {
     Pattern { text: format!("benchmark_push_number_{number}_x"), kind: Kind::Literal }
 }
 
-/// Searches until every changed file is found.
 fn wait_until_found(engine: &mut dyn Engine, pattern: &Pattern) -> Result<()> {
     let until = Instant::now() + DEADLINE;
     loop {

@@ -21,7 +21,7 @@ use crate::{children, paths};
 /// Documents after this rank count as not found.
 const CUT: usize = 10;
 const DEADLINE: Duration = Duration::from_secs(1800);
-/// Name of the split for tuning. Ranks of single queries may be printed for this split only.
+/// Name of the split that is used for tuning. Per-query ranks are printed only for this split.
 const TUNE: &str = "tune";
 
 /// A set of labelled queries. Each set has its own repositories.

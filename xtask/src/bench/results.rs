@@ -65,7 +65,7 @@ pub(crate) struct Indexing {
     pub(crate) peak_memory: u64,
     /// Size in bytes of the files that searches need.
     pub(crate) index_size: u64,
-    /// Sizes of other files, such as the git mirror.
+    /// Sizes in bytes of files outside the index, such as the git mirror.
     pub(crate) beside: BTreeMap<String, u64>,
 }
 
@@ -73,7 +73,7 @@ pub(crate) struct Indexing {
 pub(crate) struct Serving {
     pub(crate) name: String,
     pub(crate) started: ProcessState,
-    /// State after all searches of the run.
+    /// The server's resource usage after all searches.
     pub(crate) searched: Option<ProcessState>,
 }
 
@@ -85,11 +85,11 @@ pub(crate) struct Latency {
     pub(crate) set: String,
     /// Name such as `first page`.
     pub(crate) want: String,
-    /// The best of all repetitions.
+    /// Times of the fastest pass.
     pub(crate) times: Distribution,
     /// The slowest patterns, with milliseconds.
     pub(crate) slowest: Vec<(String, f64)>,
-    /// Mean and maximum number of files that were read for a pattern without matching.
+    /// Mean and maximum number of non-matching files that were read per pattern.
     #[serde(default)]
     pub(crate) in_vain: Option<(f64, u64)>,
 }
@@ -100,7 +100,7 @@ pub(crate) struct AgainstScan {
     /// Requested results, such as `every match`.
     pub(crate) want: String,
     pub(crate) patterns: usize,
-    /// Pattern, Aeterna's milliseconds, and the scan's.
+    /// Patterns for which Aeterna was slower, as (pattern, Aeterna's milliseconds, the scan's milliseconds).
     pub(crate) slower: Vec<(String, f64, f64)>,
     /// Largest ratio of Aeterna's time to the scan's.
     pub(crate) worst_ratio: f64,
@@ -120,13 +120,13 @@ pub(crate) struct Agreement {
 pub(crate) struct Push {
     pub(crate) engine: String,
     pub(crate) files: usize,
-    /// Milliseconds from the request or the start of the command until every change is found, for each push.
+    /// For each push, the milliseconds from triggering the update until all changes were found.
     pub(crate) searchable: Vec<f64>,
     /// The engine's own measurement of its indexing time, without the fetch.
     pub(crate) indexing: Vec<f64>,
 }
 
-/// A number of concurrent clients, each with one search at a time.
+/// Results for one number of concurrent clients, each of which sends one search at a time.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Throughput {
     pub(crate) engine: String,
@@ -174,7 +174,7 @@ pub(crate) struct Relevance {
 
 /// Results that are saved in a file between runs.
 pub(crate) trait Kept: Serialize + DeserializeOwned {
-    /// The command that measures them.
+    /// The command that produces the results.
     const COMMAND: &'static str;
 
     fn load(file: &Path) -> Result<Self> {

@@ -14,11 +14,11 @@ use super::results::Scale;
 use super::{imports, indexing};
 
 const DEADLINE: Duration = Duration::from_secs(2 * 3600);
-/// Points of the curve, as multiples of the corpus.
+/// Total sizes at which the server is measured, as multiples of the corpus.
 const POINTS: [usize; 5] = [1, 2, 3, 5, 10];
 
-/// Adds copies to one server, and measures it at each point of the curve. The last point is the corpus as thousands of
-/// repositories.
+/// Adds copies of the corpus to one server, and measures it at each of [`POINTS`]. A final measurement has the corpus
+/// split into thousands of repositories.
 pub(super) fn measure(bench: &Bench<'_>, binary: &Path, times: usize) -> Result<Vec<Scale>> {
     let mut curve = Vec::new();
     let mut growing = Growing::start(bench, binary)?;
@@ -43,7 +43,6 @@ fn owned_by(owner: &str, repositories: Vec<PathBuf>) -> Vec<(String, PathBuf)> {
     repositories.into_iter().map(|repository| (owner.to_owned(), repository)).collect()
 }
 
-/// A server to which repositories are added.
 pub(super) struct Growing<'a> {
     bench: &'a Bench<'a>,
     server: Aeterna,
@@ -62,7 +61,7 @@ impl<'a> Growing<'a> {
         Ok(Self { bench, server, data, literals, repositories: 0, wall: Duration::ZERO })
     }
 
-    /// Indexes repositories, each under its owner and the name of its folder.
+    /// Indexes repositories, given as (owner, folder). Each is named after its folder.
     pub(super) fn add(&mut self, repositories: &[(String, PathBuf)]) -> Result<()> {
         let started = Instant::now();
         for (owner, repository) in repositories {
@@ -75,11 +74,11 @@ impl<'a> Growing<'a> {
         Ok(())
     }
 
-    /// Measures searches, and returns them with the server's resources so far.
+    /// Measures search latency, and the server's resource usage so far.
     pub(super) fn point(&mut self, times: usize) -> Result<Scale> {
         // Merges in the background would slow down the searches.
         self.server.wait_until_idle(DEADLINE)?;
-        // The best time counts, as in the comparison of engines.
+        // Each search's best time is used, as in the comparison of engines.
         let mut latencies = vec![Duration::MAX; self.literals.len()];
         for _ in 0..self.bench.options.repetitions.max(1) {
             for (pattern, best) in self.literals.iter().zip(&mut latencies) {

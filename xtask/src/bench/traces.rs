@@ -23,10 +23,10 @@ use crate::{children, paths};
 const BEGIN: &str = "<!-- written by `cargo xtask bench traces`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench traces`: end -->";
 const DEADLINE: Duration = Duration::from_secs(3600);
-/// Maximum percentage by which a trace for every request may slow down a first page.
+/// Maximum slowdown of a first page, in percent, when every request is traced.
 const MAX_PERCENT: f64 = 5.0;
 const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
-/// Milliseconds between two batches of spans. The interval is short, so that a server sends them during its own turn.
+/// Milliseconds between two batches of spans. It is short, so that a server exports spans while it is being measured.
 const SEND_EVERY: &str = "200";
 /// Label of each server, and whether it sends traces. The second server is a control, which shows the noise.
 const SERVERS: [(&str, bool); 3] = [("off", false), ("off, again", false), ("every request", true)];

@@ -64,7 +64,6 @@ pub(super) struct Options {
     print_only: bool,
 }
 
-/// The measurements for one kind of request.
 #[derive(Default)]
 struct Pages {
     times: Vec<Duration>,

@@ -1,5 +1,5 @@
-//! Checks of the Helm chart: with all values from `docs/kubernetes.md`, it is linted, rendered, and validated against
-//! the schemas of the Kubernetes API. For some values, the output is checked, too.
+//! Lints and renders the Helm chart with each example of values in `docs/kubernetes.md`, and validates the output
+//! against the schemas of the Kubernetes API. [`cases`] checks the output for specific values.
 
 mod cases;
 mod installed;

@@ -10,7 +10,7 @@ use crate::children;
 
 const LIST: &str = "docs/dependencies.md";
 
-/// Fails if a direct dependency is not listed with a reason, or the list has other entries.
+/// Fails if a direct dependency is not listed with a reason, or if the list has an entry that is not a dependency.
 pub(super) fn check(root: &Path) -> Result<()> {
     let metadata = children::output(super::cargo(root).args([
         "metadata",

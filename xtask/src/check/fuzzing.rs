@@ -14,9 +14,9 @@ const CARGO_FUZZ: tools::PypiTool = tools::PypiTool {
     version: "0.13.2",
     by_hand: "cargo install cargo-fuzz --locked",
 };
-/// Longest time for one input, in seconds. More counts as a failure.
+/// An input that takes longer counts as a failure.
 const INPUT_DEADLINE_SECONDS: u32 = 20;
-/// Maximum memory of a target, in MiB. More counts as a failure.
+/// A target that uses more memory, in MiB, counts as a failure.
 const MEMORY_LIMIT: u32 = 2048;
 
 /// Folders with code that the targets run.

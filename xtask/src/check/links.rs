@@ -78,7 +78,6 @@ fn resolve(folder: &Path, relative: &str) -> Option<PathBuf> {
     Some(resolved)
 }
 
-/// Links and headings of a Markdown file.
 #[derive(Debug, Default, PartialEq)]
 struct Document {
     /// Line number and target of each link.
@@ -152,7 +151,7 @@ impl Document {
     }
 }
 
-/// Removes `code` from a line.
+/// Removes inline code spans from a line.
 fn without_code(line: &str) -> String {
     let parts: Vec<&str> = line.split('`').collect();
     if parts.len().is_multiple_of(2) {

@@ -31,7 +31,7 @@ pub(super) struct BucketBackups {
 }
 
 impl BucketBackups {
-    /// Finds or installs the programs, and creates an empty backup repository.
+    /// Finds or installs rclone and restic, and creates an empty backup repository.
     pub(super) fn new(root: &Path, folder: &Path, s3: &S3) -> Result<Self> {
         for program in &PROGRAMS {
             tools::debian_program(program)?;

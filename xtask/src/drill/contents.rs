@@ -13,7 +13,7 @@ use crate::bench::http::Client;
 use crate::children;
 use crate::upgrade::repositories::{Repositories, eventually, search};
 
-/// Number of repositories that are added before a loss, and the interval between additions.
+/// Number of repositories that are added shortly before a store is destroyed.
 const ADDED: usize = 10;
 const ADD_EVERY: Duration = Duration::from_secs(1);
 const CREDENTIALS: &str = "/api/v1/credentials";
@@ -26,7 +26,7 @@ pub(super) struct Contents {
     credentials: Value,
 }
 
-/// Repositories that were added shortly before a loss, each with the time at which it was added.
+/// Repositories that were added shortly before a store was destroyed, each with the time of its addition.
 pub(super) struct Added(Vec<(String, Instant)>);
 
 impl Contents {
@@ -64,7 +64,7 @@ impl Contents {
         Ok(name)
     }
 
-    /// Adds a repository and archives it, after which only the bucket has it.
+    /// Adds a repository and archives it, so that its only copy is in the bucket.
     pub(super) fn archive_another(&self, world: &World) -> Result<String> {
         let name = self.add_another(world)?;
         client(world).post(&format!("{}/archive", path(&name)), &json!({}))?.json()?;
@@ -127,7 +127,8 @@ impl Contents {
         Ok(())
     }
 
-    /// Waits until searches through every node are complete, and compares all permanent content.
+    /// Waits until every node answers completely, and checks that the permanent repositories and credentials are
+    /// unchanged.
     pub(super) fn check(&self, world: &World) -> Result<()> {
         self.search(world)?;
         let clients: Vec<Client> = world.running().map(|node| node.client().clone()).collect();

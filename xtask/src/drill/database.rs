@@ -107,7 +107,7 @@ impl DatabaseBackups {
     }
 }
 
-/// Deletes everything in a data folder.
+/// Deletes everything in a data folder, to simulate the loss of its disk.
 pub(super) fn lose(data: &Path) -> Result<()> {
     for entry in fs::read_dir(data)? {
         let entry = entry?;

@@ -146,7 +146,7 @@ impl Drill {
         Ok(Outcome { recovery, lost: added.lost(&self.world, lost_at)? })
     }
 
-    /// Removes a repository whose git remote is deleted, too.
+    /// Removes a repository and deletes its git remote, so that only the backups can bring it back.
     fn remove_by_mistake(&mut self) -> Result<Outcome> {
         self.database.back_up()?;
         self.bucket.back_up()?;
@@ -191,7 +191,7 @@ impl Drill {
         self.bucket.restore()?;
         self.world.run_on_stopped(0, &["cluster", "recover", "--yes"])?;
         self.world.start_all()?;
-        // Repositories that were added since the backup are neither in it nor at a git remote.
+        // Repositories added after the backup are unrecoverable, because their git remotes were deleted too.
         let lost = self.contents.remove_unsearchable(&self.world, &added, lost_at)?;
         self.contents.check(&self.world)?;
         let recovery = lost_at.elapsed();

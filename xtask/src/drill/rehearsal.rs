@@ -1,4 +1,4 @@
-//! The restore drill that operators schedule, run in the same way as by its service.
+//! Runs `aeterna-drill`, the restore drill that operators schedule, in the same way as its systemd service does.
 
 use std::fs;
 use std::os::unix::fs::chown;
@@ -16,7 +16,7 @@ const SCRIPTS: [&str; 2] = ["aeterna-bucket", "aeterna-drill"];
 /// Word that every repository of the cluster contains.
 const WORD: &str = "haystack";
 
-/// Folder with the drill's programs, which PostgreSQL's account can run, and with the restored data.
+/// A folder for the drill's programs and the restored data, accessible to PostgreSQL's account.
 pub(super) struct Rehearsal {
     folder: PathBuf,
 }

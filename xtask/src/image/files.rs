@@ -9,13 +9,12 @@ use anyhow::{Context, Result, bail};
 
 use crate::children;
 
-/// Content at a path of the image.
 pub(super) enum Entry {
     /// A copy of a file on this machine.
     File(PathBuf),
     Link(PathBuf),
     Text(String),
-    /// A folder with a special mode and owner.
+    /// A folder whose mode and owner differ from the defaults.
     Folder {
         mode: u32,
         owner: u32,
@@ -99,7 +98,7 @@ pub(super) fn package_of(file: &Path) -> Option<(String, String)> {
     Some((name.to_owned(), version.to_owned()))
 }
 
-/// Moves a path below `/usr`, because Debian's `/lib` and `/bin` are links to there, also in the image.
+/// Prefixes paths in `/lib`, `/bin` and the like with `/usr`. On Debian and in the image, these folders link there.
 fn in_usr(path: &Path) -> PathBuf {
     let is_linked =
         ["/bin", "/sbin", "/lib", "/lib64"].iter().any(|folder| path.starts_with(folder));

@@ -14,7 +14,6 @@ use super::files::{Entry, Files};
 
 const TYPE: &str = "application/vnd.oci.image";
 
-/// Default command, environment and user of the image.
 pub(super) struct Config<'a> {
     pub(super) entrypoint: &'a [&'a str],
     pub(super) arguments: &'a [&'a str],
@@ -71,12 +70,12 @@ pub(super) fn image(files: &Files, config: &Config<'_>, tag: &str) -> Result<Vec
     Ok(archive.0.into_inner()?)
 }
 
-/// Parts of the archive by their digests.
+/// Blobs by their digests.
 #[derive(Default)]
 struct Blobs(BTreeMap<String, Vec<u8>>);
 
 impl Blobs {
-    /// Adds a part, and returns its descriptor.
+    /// Adds a blob, and returns its OCI descriptor.
     fn add(&mut self, kind: &str, bytes: Vec<u8>) -> Value {
         let digest = digest(&bytes);
         let described =
@@ -129,7 +128,7 @@ fn layer(files: &Files) -> Result<Vec<u8>> {
     Ok(archive.0.into_inner()?)
 }
 
-/// Returns a path without the leading slash, as archives need it.
+/// Strips the leading slash, because paths in a tar archive are relative.
 fn inner(path: &Path) -> &Path {
     path.strip_prefix("/").unwrap_or(path)
 }

@@ -1,5 +1,5 @@
-//! The bill of materials of an image, in CycloneDX format. It lists crates of the program and Debian packages of other
-//! files.
+//! The bill of materials of an image, in CycloneDX format. It lists the crates in the program, and the Debian packages
+//! that the other files come from.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 use super::files::{Entry, Files, package_of};
 use crate::children;
 
-/// Returns the bill as JSON.
 pub(super) fn bill(root: &Path, files: &Files) -> Result<Vec<u8>> {
     let mut parts = BTreeSet::new();
     let arguments = ["tree", "--package", "aeterna-node", "--edges", "normal", "--prefix", "none"];

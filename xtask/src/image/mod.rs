@@ -83,7 +83,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Adds git's own programs, which are one file, without its scripts and servers.
+/// Adds the git executables that the server needs, without git's scripts and daemons.
 fn add_git(files: &mut Files) -> Result<()> {
     files.add_here("/usr/bin/git")?;
     let folder = children::output(std::process::Command::new("git").arg("--exec-path"))?;

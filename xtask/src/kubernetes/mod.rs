@@ -37,8 +37,8 @@ pub(crate) struct Options {
     start_node: Option<String>,
 }
 
-/// Installs the chart, replaces pods in every way, and removes the release. After a failure, the release stays for
-/// inspection.
+/// Installs the chart, runs each scenario that replaces pods, and removes the release. After a failure, the release
+/// stays for inspection.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let release = Release::new(&options.namespace, &options.values)?;
     step("three pods form a cluster", || {

@@ -17,14 +17,13 @@ use crate::{children, paths};
 const NAME: &str = "xtask";
 /// Name that the chart gives to all objects of the release.
 const FULL_NAME: &str = "xtask-aeterna";
-/// Pod outside of the cluster, for commands through the service.
+/// Name of the pod that runs client commands through the Service. It is not a member of the search cluster.
 const CLIENT: &str = "xtask-client";
 const REPOSITORIES: &str = "xtask-repositories";
-/// Longest time until the cluster has recovered from a change.
+/// Timeout for the cluster's recovery from a change.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The release, whether it is installed or not.
 pub(super) struct Release {
     namespace: String,
     values: PathBuf,
@@ -106,7 +105,7 @@ impl Release {
         })
     }
 
-    /// Removes nodes from the cluster that will not return.
+    /// Removes permanently stopped nodes from the cluster.
     pub(super) fn forget(&self, numbers: Range<usize>) -> Result<()> {
         numbers.into_iter().try_for_each(|number| {
             let name = format!("{FULL_NAME}-{number}");
@@ -174,8 +173,8 @@ impl Release {
         eventually(|| self.get("pod", &name).map(drop))
     }
 
-    /// Kills a Kubernetes node that runs a node of the cluster, but not the client. Returns its name once searches are
-    /// no longer sent there.
+    /// Kills a Kubernetes node that hosts a search node but not the client pod. Returns its name once no searches are
+    /// routed to it.
     pub(super) fn lose_node(&self, kill: &str) -> Result<String> {
         let place = |pod: &str| {
             let name = self.get("pod", pod)?["spec"]["nodeName"].as_str().map(str::to_owned);

@@ -21,7 +21,6 @@ const PART: &str = "all";
 /// Word that every repository contains.
 pub(super) const WORD: &str = "haystack";
 
-/// Repositories with one file each, as a ConfigMap.
 pub(super) struct Repositories {
     name: String,
     files: Vec<(String, Vec<u8>)>,

@@ -11,13 +11,13 @@ use super::repositories::{Repositories, WORD};
 use crate::children;
 
 const CLIENTS: usize = 3;
-/// Reason for incomplete answers whose content may be slightly outdated.
+/// The reason that an answer gives when it comes from a copy that may be out of date.
 const STALE: &str = "indexStale";
-/// Minimum number of searches, even if the work is short.
+/// Minimum number of searches, even if `work` finishes sooner.
 const SEARCHES: usize = 30;
 
-/// Sends searches while `work` runs, and fails if one fails or lacks a repository. Afterwards, answers must become
-/// complete again.
+/// Sends searches while `work` runs. Fails if a search fails or misses a repository, or if answers do not become
+/// complete afterwards.
 pub(super) fn while_searching(release: &Release, work: impl FnOnce() -> Result<()>) -> Result<()> {
     let is_over = AtomicBool::new(false);
     let (searches, stale) = (AtomicUsize::new(0), AtomicUsize::new(0));

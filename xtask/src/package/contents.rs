@@ -11,16 +11,14 @@ use flate2::{Compression, GzBuilder};
 use super::program;
 use crate::{children, paths};
 
-/// Short and long descriptions, as package managers show them.
 pub(super) const SUMMARY: &str = "Exact code search over git repositories";
 pub(super) const DESCRIPTION: &str = "Finds every match of a text or regular expression in all your git repositories, \
      definitions first. Runs on a laptop, or as a cluster of identical nodes.";
 pub(super) const HOMEPAGE: &str = env!("CARGO_PKG_REPOSITORY");
 pub(super) const LICENSE: &str = env!("CARGO_PKG_LICENSE");
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// Contact for the packages.
 pub(super) const MAINTAINER: &str = "Aeterna developers <aeterna@users.noreply.github.com>";
-/// The configuration file. Upgrades keep the owner's changes.
+/// Upgrades keep local changes to this file.
 pub(super) const CONFIGURATION: &str = "etc/aeterna/aeterna.toml";
 /// The oldest supported git.
 pub(super) const OLDEST_GIT: &str = "2.30";
@@ -38,16 +36,16 @@ pub(super) struct Contents {
     /// Version of the C library that the program needs.
     pub(super) glibc: (u32, u32),
     pub(super) license: Vec<u8>,
-    /// Shell, file name and script.
+    /// Completion scripts as (shell, file name, script).
     pub(super) completions: Vec<(&'static str, &'static str, Vec<u8>)>,
-    /// Names and compressed texts.
+    /// Manual pages as (name, compressed text).
     pub(super) man_pages: Vec<(String, Vec<u8>)>,
     pub(super) service: Vec<u8>,
     pub(super) configuration: Vec<u8>,
-    /// Scripts for after the installation and before the removal.
+    /// Script that runs after installation.
     pub(super) installed: String,
     pub(super) removing: String,
-    /// Time of the last commit, in seconds since 1970. The same sources therefore give the same packages.
+    /// Unix time of the last commit. Files get this timestamp, so that builds are reproducible.
     pub(super) time: u32,
     pub(super) compression: Compression,
 }
@@ -130,7 +128,7 @@ fn read_man_pages(program: &Path, folder: &Path) -> Result<Vec<(String, Vec<u8>)
     let mut pages = Vec::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        // Without a time, the same page always gives the same bytes.
+        // A zero timestamp keeps the output reproducible.
         let mut compressed = GzBuilder::new().mtime(0).write(Vec::new(), Compression::best());
         compressed.write_all(&fs::read(entry.path())?)?;
         let name = entry.file_name().to_string_lossy().into_owned();

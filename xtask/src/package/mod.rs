@@ -56,7 +56,6 @@ pub(crate) fn try_debug_build(program: &Path) -> Result<()> {
     trial::each(&make(&stripped, &folder, Compression::none())?)
 }
 
-/// Paths of the packages.
 struct Packages {
     archive: PathBuf,
     debian: PathBuf,

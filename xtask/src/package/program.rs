@@ -9,7 +9,7 @@ use crate::{children, paths, tools};
 
 /// The oldest supported C library, which Debian 11 and Ubuntu 20.04 have.
 const OLDEST_GLIBC: &str = "2.31";
-/// A C compiler and linker with the C libraries of older systems, and the adapter for cargo.
+/// Zig, which can link against older versions of glibc, and its adapter for cargo.
 const COMPILER: [&str; 2] = ["ziglang==0.17.1", "cargo-zigbuild==0.24.1"];
 
 /// Returns a release build that runs with the oldest supported C library.
@@ -29,7 +29,7 @@ pub(super) fn build() -> Result<PathBuf> {
     Ok(target.join(platform).join("release/aeterna"))
 }
 
-/// Returns the version of the C library that a program needs: the newest in its symbols.
+/// Returns the highest glibc version that the program's symbols require.
 pub(super) fn needed_glibc(program: &[u8]) -> Result<(u32, u32)> {
     const PREFIX: &[u8] = b"GLIBC_";
     let versions = program.windows(PREFIX.len()).enumerate().filter(|(_, bytes)| *bytes == PREFIX);
@@ -44,7 +44,6 @@ pub(super) fn needed_glibc(program: &[u8]) -> Result<(u32, u32)> {
         .context("the program names no version of glibc, so it is no program for Linux with glibc")
 }
 
-/// Returns the output of `program`.
 pub(super) fn output(program: &Path, arguments: &[&str]) -> Result<String> {
     children::output(Command::new(program).args(arguments))
 }

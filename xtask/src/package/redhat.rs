@@ -8,7 +8,7 @@ use super::contents::{
 };
 
 const RELEASE: &str = "1";
-/// Higher levels of zstd take minutes for a few percent.
+/// Higher levels of zstd take minutes longer, and save only a few percent.
 const COMPRESSION: CompressionWithLevel = CompressionWithLevel::Zstd(9);
 
 pub(super) fn name(_: &Contents) -> String {

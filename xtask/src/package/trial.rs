@@ -12,10 +12,11 @@ use crate::servers::Folder;
 use crate::tools::{self, DebianProgram};
 use crate::{children, paths};
 
-/// Debian release for the trials, and packages besides its essential ones, which ours depend on.
+/// Debian release on which the packages are tested.
 const RELEASE: &str = "bookworm";
+/// Dependencies of our packages that a minimal Debian lacks.
 const INCLUDED: &str = "ca-certificates,git,passwd";
-/// Longest time from the package to the first result.
+/// Time limit from installing a package to the first search result.
 const DEADLINE: Duration = Duration::from_secs(60);
 const FOLDER_PREFIX: &str = "aeterna-packages-";
 const FIRST_SEARCH: &str = include_str!("first_search.sh");
@@ -52,7 +53,7 @@ pub(super) fn each(packages: &Packages) -> Result<()> {
     let rpm = tools::debian_program(&RPM)?;
     system.with(&packages.redhat, |root, package| {
         let package = root.join(package.strip_prefix("/")?);
-        // RPM's database lacks Debian's packages.
+        // Dependency checks are skipped, because RPM's database does not know the installed Debian packages.
         let with = |action: &str| {
             let mut command = Command::new(&rpm);
             command.arg("--root").arg(root).args(["--nodeps", action]);
@@ -90,7 +91,7 @@ fn minimal_debian() -> Result<PathBuf> {
 /// A system without any of our packages.
 struct FreshSystem {
     archive: PathBuf,
-    /// Folder into which it is unpacked for each package.
+    /// Folder into which the system is unpacked anew for each package.
     folder: PathBuf,
 }
 
@@ -125,7 +126,7 @@ fn timed(package: &Path, install: impl FnOnce() -> Result<()>) -> Result<()> {
     Ok(())
 }
 
-/// Returns a command inside the system, whose processes end with it.
+/// Returns a command that runs inside the system. When it exits, all processes that it started are killed.
 fn inside(root: &Path) -> Command {
     let mut command = Command::new("unshare");
     command
@@ -149,7 +150,7 @@ fn as_service(root: &Path) -> Result<()> {
     first_search(command.args(["env", &format!("HOME={home}")]), &start)
 }
 
-/// Runs `first_search.sh` through a command that accepts another command as its arguments.
+/// Appends `first_search.sh` to a wrapper command such as `unshare`, runs it, and checks the search result.
 fn first_search(command: &mut Command, server: &[&str]) -> Result<()> {
     let printed = children::output(command.args(["sh", "-c", FIRST_SEARCH, "sh"]).args(server))?;
     if !printed.contains(EXPECTED) {

@@ -13,10 +13,10 @@ use zip::{CompressionMethod, ZipWriter};
 
 use super::contents::{Contents, DESCRIPTION, HOMEPAGE, LICENSE, SUMMARY, VERSION};
 
-/// Name of the package in file names; people write `aeterna-code-search`.
+/// The name as normalised for file names. Users install `aeterna-code-search`.
 const NAME: &str = "aeterna_code_search";
 
-/// Returns the compatibility tag with the supported systems.
+/// Returns the wheel's compatibility tag.
 fn tag(contents: &Contents) -> String {
     let (major, minor) = contents.glibc;
     format!("py3-none-manylinux_{major}_{minor}_{}", std::env::consts::ARCH)
@@ -53,7 +53,7 @@ pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
     archive.add(&format!("{about}/licenses/LICENSE"), 0o644, &contents.license)?;
     archive.add(&format!("{about}/METADATA"), 0o644, metadata.as_bytes())?;
     archive.add(&format!("{about}/WHEEL"), 0o644, wheel.as_bytes())?;
-    // The list has no checksum for itself.
+    // `RECORD` lists itself without a checksum.
     let path = format!("{about}/RECORD");
     let record = format!("{}{path},,\n", archive.record);
     archive.add(&path, 0o644, record.as_bytes())?;
@@ -63,7 +63,7 @@ pub(super) fn make(contents: &Contents) -> Result<Vec<u8>> {
 struct Archive {
     method: CompressionMethod,
     zip: ZipWriter<Cursor<Vec<u8>>>,
-    /// List of files with their checksums and sizes.
+    /// Content of `RECORD`: each file with its checksum and size.
     record: String,
 }
 

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 
 use crate::{build, children};
 
-/// Start of the profiles in a manifest, which are its last part.
+/// Marks the start of the `[profile.*]` tables, which must come last in a `Cargo.toml`.
 const PROFILES: &str = "\n[profile.";
 
 /// Returns the folder for this command's files, below cargo's target folder.
@@ -57,8 +57,7 @@ pub(super) fn program_of(root: &Path, folder: &Path, commit: &str) -> Result<Pat
     Ok(program)
 }
 
-/// Returns a manifest with the profiles of another one, so that cargo can share the builds of their common
-/// dependencies.
+/// Returns `manifest` with the profiles of `other`, so that cargo can share the builds of their common dependencies.
 fn with_profiles_of(manifest: &str, other: &str) -> String {
     let own = manifest.split_once(PROFILES).map_or(manifest, |(own, _)| own);
     let profiles = other.find(PROFILES).map_or("", |at| &other[at..]);

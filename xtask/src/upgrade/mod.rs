@@ -92,7 +92,8 @@ impl Rehearsal<'_> {
         self.is_new.iter().map(version).collect::<Vec<_>>().join(", ")
     }
 
-    /// Restarts a node with the other program while clients search and add repositories, and then checks everything.
+    /// Restarts a node with the old or new binary while clients search and add repositories, and then checks the
+    /// cluster.
     fn replace(&mut self, place: usize, is_new: bool) -> Result<()> {
         self.is_new[place] = is_new;
         let section = children::section(&format!("nodes: {}", self.mixture()));
@@ -102,7 +103,7 @@ impl Rehearsal<'_> {
         let clients = self.clients();
         let world = &mut self.world;
         traffic::while_used(&rotation, &clients, &self.repositories, || {
-            // Load balancers also take out a node that is not ready.
+            // A load balancer would also stop sending requests to this node.
             rotation.set(place, false);
             world.nodes[place].shut_down()?;
             world.start_node(place)?;
@@ -133,7 +134,7 @@ impl Rehearsal<'_> {
         self.world.nodes.iter().map(|node| node.client().clone()).collect()
     }
 
-    /// Uses every feature through every node.
+    /// Reads and changes repositories through every node, and moves a shard between the releases.
     fn check(&self) -> Result<()> {
         let clients = self.clients();
         let has_old = self.is_new.contains(&false);
@@ -143,7 +144,7 @@ impl Rehearsal<'_> {
         self.repositories.read_through(&clients, has_old)
     }
 
-    /// Moves a shard with a repository to a node of the other release, and back.
+    /// Moves a non-empty shard to a node that runs the other release, and back.
     fn move_between_releases(&self) -> Result<()> {
         let Some(to) = self.is_new.iter().position(|is_new| *is_new != self.is_new[0]) else {
             return Ok(());

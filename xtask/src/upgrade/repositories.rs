@@ -98,7 +98,7 @@ impl Repositories {
         Ok(name)
     }
 
-    /// Adds a created repository through a node. Returns false if the node refuses it temporarily.
+    /// Adds an existing git repository to the cluster. Returns false if the node refuses it temporarily.
     pub(crate) fn add(&self, client: &Client, name: &str) -> Result<bool> {
         let body = json!({"url": self.folder.join(name), "name": name});
         let answer = client.post("/api/v1/repos", &body)?;
@@ -155,7 +155,8 @@ impl Repositories {
         Ok(())
     }
 
-    /// Adds a repository through each node, changes it through the next, and removes it through the one after.
+    /// For each node, adds a repository through it, updates the repository through the next node, and removes it
+    /// through the third.
     pub(crate) fn change_through(&self, clients: &[Client]) -> Result<()> {
         for at in 0..clients.len() {
             let via = |more: usize| &clients[(at + more) % clients.len()];

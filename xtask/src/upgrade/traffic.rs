@@ -9,7 +9,6 @@ use super::repositories::{Repositories, eventually, search};
 use crate::bench::cluster::load::Rotation;
 use crate::bench::http::Client;
 
-/// Time between two searches, and between two new repositories.
 const SEARCH_EVERY: Duration = Duration::from_millis(50);
 const ADD_EVERY: Duration = Duration::from_secs(2);
 

@@ -1,4 +1,4 @@
-//! Compares requests for a repository to its owner with those to another node, which forwards them.
+//! Compares the latency of a request to a repository's owner with that of a request that another node forwards.
 
 use std::time::Duration;
 
@@ -9,7 +9,6 @@ use super::spread::Part;
 use super::world::World;
 use crate::bench::measure::Distribution;
 
-/// Number of repositories in the requests.
 const REPOSITORIES: usize = 40;
 /// Requests per repository and node.
 const ROUNDS: usize = 50;

@@ -65,7 +65,7 @@ fn shard_of(world: &World, repository: &str) -> Result<usize> {
     usize::try_from(shard.context("the large repository is not listed")?).context("a large number")
 }
 
-/// Waits until every shard has a live owner. Returns the times for the shard `number` and for all shards.
+/// Waits until every shard has a live owner. Returns how long that took for shard `number`, and for all shards.
 fn reassigned(
     world: &World,
     via: usize,
@@ -102,7 +102,7 @@ fn searched(
     })
 }
 
-/// Returns the complete answers of a cluster in which every shard is served.
+/// Returns the answer for each pattern. Fails if an answer is incomplete.
 fn answers(world: &World, via: usize, patterns: &[Pattern]) -> Result<Vec<(Vec<u8>, Value)>> {
     let client = world.nodes[via].client();
     let answer = |pattern: &Pattern| {

@@ -1,4 +1,4 @@
-//! Searches at a steady rate during changes of the cluster, and compares each answer with the one from before.
+//! Searches at a steady rate while the cluster changes, and compares each answer with the answer before the change.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -34,18 +34,18 @@ const SHOWN_BYTES: usize = 160;
 /// Bytes that are printed before the first difference.
 const SHOWN_BEFORE: usize = 40;
 
-/// Start of a result. Quotes in text are escaped, so it cannot occur elsewhere.
+/// The JSON with which each result begins. It cannot occur inside a string, where quotes are escaped.
 const RESULT: &[u8] = b"{\"type\":\"";
 
-/// A pattern with its expected results, sorted by their bytes; `None` if there is more than one page. The content and
-/// order of a first page depend on the number of nodes that contribute to it.
+/// A pattern with its expected results, sorted by their bytes. `results` is `None` if they exceed one page, because the
+/// content and order of a first page depend on the number of nodes that contribute to it.
 pub(super) struct Expectation {
     pattern: Pattern,
     results: Option<Vec<Vec<u8>>>,
 }
 
 pub(super) struct SearchAnswer {
-    /// The results as they were received.
+    /// The results as unparsed JSON.
     pub(super) results: Vec<u8>,
     /// All other fields, such as counts and `complete`.
     pub(super) about: Value,
@@ -76,7 +76,7 @@ pub(super) fn parse_answer(answer: &Answer) -> Result<SearchAnswer> {
         bail!("status {}: {}", answer.status, String::from_utf8_lossy(&answer.body));
     }
     let body = &answer.body;
-    // The last occurrence is the right one. Text in results can also contain it, but with escaped quotes.
+    // The statistics follow the results, so search from the end.
     let at = body.windows(STATS.len()).rposition(|bytes| bytes == STATS);
     let at = at.context("an answer without `stats`")?;
     let about = [b"{", &body[at + 2..]].concat();
@@ -102,7 +102,7 @@ pub(super) fn expectations(world: &World, patterns: &[Pattern]) -> Result<Vec<Ex
     patterns.iter().map(ask).collect()
 }
 
-/// The nodes to which clients send requests. A node that is about to stop is taken out, as a load balancer would do.
+/// The nodes to which clients send requests. As with a load balancer, a node is removed before it stops.
 pub(crate) struct Rotation {
     nodes: Vec<(SocketAddr, AtomicBool)>,
     next: AtomicUsize,
@@ -120,7 +120,6 @@ impl Rotation {
         self.nodes[place].1.store(is_in, Ordering::SeqCst);
     }
 
-    /// Returns the index of the next node.
     pub(crate) fn take(&self) -> usize {
         loop {
             let place = self.next.fetch_add(1, Ordering::Relaxed) % self.nodes.len();

@@ -1,4 +1,4 @@
-//! `cargo xtask bench cluster`: real nodes on this machine, and a model of a large cluster.
+//! `cargo xtask bench cluster`: measures a cluster of real nodes on this machine, and a model of a large cluster.
 
 mod forward;
 mod kill;
@@ -32,16 +32,16 @@ use super::results::Kept;
 use crate::{children, paths};
 
 const NODES: usize = 5;
-/// Number of nodes that the cluster has before more are added.
+/// Number of nodes before the cluster grows.
 const NODES_BEFORE: usize = 3;
-/// Patterns for searches under load, whose results are kept for comparison.
+/// Number of patterns that are searched while the cluster changes.
 const LOAD_PATTERNS: usize = 100;
-/// Patterns for which all matches are counted, on several nodes and on one.
+/// Number of patterns whose match counts are compared between several nodes and one node.
 const COUNTED_PATTERNS: usize = 60;
-/// Patterns whose complete answers are compared before and after a kill.
+/// Number of patterns whose answers are compared before and after a kill.
 const COMPARED_PATTERNS: usize = 40;
 const KILLS: usize = 2;
-/// Name of the whole corpus as one repository.
+/// Name of the repository that holds the whole corpus.
 const LARGE: &str = "corpus/whole";
 
 #[derive(clap::Args)]
@@ -80,7 +80,6 @@ enum Row {
     Model,
 }
 
-/// The inputs that the measurements share.
 struct Bench<'a> {
     options: &'a Options,
     corpus: Corpus,
@@ -115,7 +114,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     report::write(&run)
 }
 
-/// Writes the report of the last run again, if there was one.
+/// Rewrites the report from the saved results, if there are any.
 pub(super) fn report_again() -> Result<()> {
     let file = results_file()?;
     if file.is_file() { report::write(&ClusterRun::load(&file)?) } else { Ok(()) }
@@ -143,7 +142,7 @@ impl<'a> Bench<'a> {
         self.options.only.is_empty() || self.options.only.contains(&row)
     }
 
-    /// Measures all rows in one cluster, each in the state that the previous one left.
+    /// Runs the measurements on one cluster. Each starts from the state that the previous measurement left.
     fn measure(&self, run: &mut ClusterRun, file: &std::path::Path) -> Result<()> {
         run.corpus = results::Corpus {
             name: self.corpus.name.clone(),

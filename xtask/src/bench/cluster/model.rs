@@ -1,4 +1,4 @@
-//! A model of a large cluster, which the program `aeterna-model` of `cluster/` runs.
+//! Runs `aeterna-model` from `cluster/`, which models a large cluster.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use super::results::Model;
 use crate::{children, paths};
 
-/// Numbers of nodes and shards. The ratio is the same in all sizes.
+/// Model sizes as (nodes, shards), with about eight shards per node.
 const SIZES: [(u32, u32); 4] = [(63, 512), (125, 1024), (250, 2048), (500, 4096)];
 /// Repositories in the largest model.
 const REPOSITORIES: u64 = 1_000_000;

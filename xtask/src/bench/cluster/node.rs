@@ -1,4 +1,4 @@
-//! A node of a measured cluster: a process on loopback with a separate folder.
+//! A node of a test cluster: an `aeterna` process that listens on loopback and has its own data folder.
 
 use std::fs::{self, File, OpenOptions};
 use std::net::SocketAddr;
@@ -32,7 +32,7 @@ pub(crate) struct Node {
 
 pub(crate) struct Launch<'a> {
     pub(crate) binary: &'a Path,
-    /// Settings as `KEY=VALUE`, besides those that differ between nodes.
+    /// Settings that all nodes share, as `KEY=VALUE`.
     pub(crate) settings: &'a [String],
     /// Environment variables for secrets, because other users can see a process's arguments.
     pub(crate) environment: &'a [(&'static str, String)],
@@ -104,7 +104,6 @@ impl Node {
             .with_context(|| format!("cannot remove {}", self.data.display()))
     }
 
-    /// Returns whether a load balancer would send requests to the node.
     fn is_ready(&self) -> bool {
         self.client.get("/readyz", &[]).is_ok_and(|answer| answer.status == 200)
     }

@@ -10,7 +10,7 @@ use super::load::{self, Expectation, Rotation};
 use super::results::Rebalance;
 use super::world::{Shard, World};
 
-/// Duration of searches before shards move, and afterwards.
+/// How long clients search before and after the shards move.
 const MARGIN: Duration = Duration::from_secs(3);
 const REBALANCE: &str = "/api/v1/cluster/rebalance";
 /// Bytes that placement adds for each shard (`SHARD_OVERHEAD` in `cluster/`).
@@ -69,7 +69,8 @@ fn members(world: &World) -> Result<()> {
     })
 }
 
-/// Combines the new owners with the previous sizes, because a new owner does not report a shard's size immediately.
+/// Returns the shards of `after` with their sizes from `before`, because a new owner reports a shard's size with a
+/// delay.
 fn with_bytes_of(before: &[Shard], after: &[Shard]) -> Vec<Shard> {
     let both = before.iter().zip(after);
     both.map(|(before, after)| Shard { bytes: before.bytes, ..after.clone() }).collect()
@@ -95,8 +96,8 @@ fn imbalance(shards: &[Shard], nodes: usize) -> f64 {
     most.unwrap_or_default() as f64 * nodes as f64 / total.max(1) as f64
 }
 
-/// Returns the least weight that must move so that no node has more than 125 % of its share. Only whole shards move:
-/// from each overloaded node, the lightest sufficient set.
+/// Returns the least weight that must move so that no node has more than 125 % of its share. Shards cannot be split, so
+/// each overloaded node gives up the lightest set of shards that brings it within the limit.
 fn least(shards: &[Shard], nodes: usize) -> u64 {
     let total: u64 = shards.iter().map(weight).sum();
     let bound = total * 125 / 100 / nodes as u64;
@@ -135,10 +136,10 @@ mod tests {
 
     #[test]
     fn the_least_is_in_whole_shards() {
-        // Weights of 10, 20, 30 and 40 MiB: one of two nodes has all 100, and may have 62.5.
+        // The weights are 10, 20, 30 and 40 MiB. One of two nodes holds all 100 MiB, and its limit is 62.5 MiB.
         let one = [9, 19, 29, 39].map(|megabytes| shard("a", megabytes));
         assert_eq!(least(&one, 2), 40 << 20);
-        // Two shards that together are lighter than a single sufficient one.
+        // Moving two small shards costs less than moving any single shard that would suffice.
         let one = [10, 26, 33, 27].map(|megabytes| shard("a", megabytes));
         assert_eq!(least(&one, 2), (11 + 27) << 20);
         let balanced = [shard("a", 10), shard("b", 10)];

@@ -8,7 +8,7 @@ use super::load::{self, Expectation, Rotation};
 use super::results::{KilledCopy, Replicas};
 use super::world::{World, shards};
 
-/// Duration of searches before a kill, and after the recovery.
+/// How long clients search before a kill and after the recovery.
 const MARGIN: Duration = Duration::from_secs(3);
 
 /// Kills the Raft leader, and then another node. Clients only use the remaining nodes, because a dying node cannot
@@ -48,7 +48,7 @@ pub(super) fn measure(world: &mut World, expectations: &[Expectation]) -> Result
     Ok(Replicas { kills })
 }
 
-/// Returns the node other than the leader that owns the most shards. A node that has just returned may own none.
+/// Returns the follower that owns the most shards. A node that has just restarted may own none.
 fn other_than(world: &World, leader: usize) -> Result<usize> {
     let shards = world.shards(leader)?;
     let owned = |place: &usize| {

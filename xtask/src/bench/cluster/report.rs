@@ -14,15 +14,15 @@ const BEGIN: &str = "<!-- written by `cargo xtask bench cluster`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench cluster`: end -->";
 /// Maximum additional time in milliseconds for a forwarded request.
 const FORWARD: f64 = 1.0;
-/// Targets for a search over several nodes: processor time relative to one node, and additional milliseconds.
+/// Targets for a search on several nodes, compared with one node: (ratio of processor time, additional milliseconds).
 const SCATTER: (f64, f64) = (1.3, 2.0);
 /// Maximum time in seconds from the heartbeat timeout until all shards are assigned.
 const OWNED: f64 = 2.0;
-/// Minimum bytes of index restored per second, and maximum seconds for the large repository.
+/// Targets for a restore: (minimum bytes of index per second, maximum seconds for the large repository).
 const RESTORE: (f64, f64) = (150e6, 5.0);
-/// Maximum number of bytes moved, relative to the least possible.
+/// Maximum ratio of the bytes that rebalancing moves to the theoretical minimum.
 const MOVED: f64 = 1.1;
-/// Maximum growth of a figure relative to the model's size. The margin covers differences between runs.
+/// Maximum result of [`growth`]: linear, with a margin for noise.
 const GROWTH: f64 = 1.05;
 
 pub(super) fn write(run: &ClusterRun) -> Result<()> {
@@ -172,8 +172,8 @@ fn kill_verdicts(row: &Kill) -> Vec<Verdict> {
     ]
 }
 
-/// Returns the bytes per second from the assignment of the large repository's shard until it was searched; `None` if
-/// its new owner still had the files and restored nothing. Sizes of shards are accurate to a few percent.
+/// Returns the restore rate of the large repository's shard in bytes per second, or `None` if the new owner still had
+/// the files. The shard's size is accurate to a few percent.
 fn large_rate(kill: &super::results::Killed) -> Option<f64> {
     let is_restored = kill.bytes > kill.large_bytes / 2;
     is_restored.then(|| to_f64(kill.large_bytes) / kill.large.max(1e-9))
@@ -192,7 +192,7 @@ fn served_verdict(what: &str, served: &Served) -> Verdict {
 
 type Figure = fn(&Model) -> f64;
 
-/// Figures that must not grow faster than the model.
+/// Figures that must grow at most linearly with the number of nodes.
 const GROWING: [(&str, Figure); 4] = [
     ("gossip of a node", |model| model.gossip_bytes),
     ("map", |model| to_f64(model.map_bytes)),

@@ -28,23 +28,24 @@ pub(crate) struct Corpus {
     pub(crate) seed: u64,
 }
 
-/// The times of one repository request, sent to the owner and to a node that must forward it.
+/// Latencies of one kind of repository request.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Forward {
     /// Method and path.
     pub(crate) operation: String,
-    /// Milliseconds when the owner is asked.
+    /// Milliseconds when the request is sent to the owner.
     pub(crate) right: Distribution,
+    /// Milliseconds when it is sent to another node, which forwards it.
     pub(crate) wrong: Distribution,
 }
 
-/// The same searches over several nodes and over one.
+/// Results of the same searches on several nodes and on one node.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Scatter {
     pub(crate) nodes: usize,
     pub(crate) passes: usize,
     pub(crate) rows: Vec<ScatterRow>,
-    /// Processor time per second without searches: of several nodes, and of one.
+    /// Processor seconds per second while idle: (several nodes, one node).
     pub(crate) idle: (f64, f64),
 }
 
@@ -52,17 +53,17 @@ pub(crate) struct Scatter {
 pub(crate) struct ScatterRow {
     /// Label such as `literals, first page`.
     pub(crate) what: String,
-    /// Milliseconds; the best pass of each search.
+    /// The best time of each search over all passes, in milliseconds.
     pub(crate) several: Distribution,
     pub(crate) one: Distribution,
-    /// Processor time of all nodes per pass, in seconds; the median of the passes.
+    /// Median processor seconds per pass, summed over all nodes.
     pub(crate) several_cpu: f64,
     pub(crate) one_cpu: f64,
     /// Number of patterns for which several nodes and one node give the same results.
     pub(crate) same: usize,
 }
 
-/// The recovery after owners of shards without replicas are killed.
+/// Recovery times after killing the owners of shards that have no replicas.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Kill {
     /// In seconds.
@@ -76,20 +77,20 @@ pub(crate) struct Killed {
     pub(crate) shards: usize,
     /// Seconds from the kill until every shard was assigned to a live node.
     pub(crate) owned: f64,
-    /// Seconds from then until every shard was searched again.
+    /// Seconds from the reassignment until every shard was searchable again.
     pub(crate) served: f64,
-    /// Bytes that were restored in that time.
+    /// Bytes restored during `served`.
     pub(crate) bytes: u64,
-    /// For the shard with the whole corpus as one repository: size of its index in bytes, and seconds from its
-    /// assignment until it was searched again.
+    /// Index size of the shard that holds the whole corpus as one repository.
     pub(crate) large_bytes: u64,
+    /// Seconds from that shard's reassignment until it was searchable again.
     pub(crate) large: f64,
-    /// Number of patterns searched before and after, and of those with identical answers.
+    /// Number of patterns that were searched before and after the kill.
     pub(crate) patterns: usize,
     pub(crate) same: usize,
 }
 
-/// Searches during a change of the cluster.
+/// Outcomes of the searches that were sent while the cluster changed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Served {
     pub(crate) searches: usize,
@@ -105,7 +106,7 @@ pub(crate) struct Served {
     pub(crate) example: Option<String>,
 }
 
-/// The recovery after nodes are killed whose shards have copies.
+/// Recovery times after killing nodes whose shards have replicas.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Replicas {
     pub(crate) kills: Vec<KilledCopy>,
@@ -120,7 +121,6 @@ pub(crate) struct KilledCopy {
     pub(crate) served: Served,
 }
 
-/// A restart of all nodes, one after another.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Rolling {
     pub(crate) nodes: usize,
@@ -132,7 +132,7 @@ pub(crate) struct Rolling {
     pub(crate) served: Served,
 }
 
-/// Added nodes, and the shards that moved to them.
+/// Results of adding nodes and moving shards to them.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Rebalance {
     pub(crate) from: usize,
@@ -143,11 +143,11 @@ pub(crate) struct Rebalance {
     pub(crate) largest: Option<u64>,
     /// Size of the shards that changed owners, in bytes.
     pub(crate) moved: u64,
-    /// Weight of these shards for placement: their size, and 1 MiB for each.
+    /// Placement weight of the moved shards: their size, plus 1 MiB per shard.
     pub(crate) moved_counted: u64,
     /// Minimum weight that must move, in whole shards, so that no node has more than 125 % of its share.
     pub(crate) least: u64,
-    /// Largest load of a node relative to the mean.
+    /// Largest load of a node relative to the mean, before rebalancing.
     pub(crate) before: f64,
     pub(crate) after: f64,
     pub(crate) shards_moved: usize,
@@ -155,7 +155,7 @@ pub(crate) struct Rebalance {
     pub(crate) served: Served,
 }
 
-/// A model of a large cluster, as the program `aeterna-model` prints it.
+/// Output of `aeterna-model`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Model {
     pub(crate) nodes: u32,
@@ -167,9 +167,9 @@ pub(crate) struct Model {
     pub(crate) map_bytes: u64,
     pub(crate) lost: u32,
     pub(crate) lost_shards: u32,
-    /// Milliseconds for one decision about these shards.
+    /// Milliseconds to choose new owners for the lost shards.
     pub(crate) decide_ms: f64,
-    /// Milliseconds from the nodes' death until every voter's map has new owners for all of these shards.
+    /// Milliseconds from the nodes' death until every voter's map has new owners for all lost shards.
     pub(crate) reassigned_ms: f64,
     /// Size of the Raft command with the new owners, in bytes.
     pub(crate) command_bytes: u64,

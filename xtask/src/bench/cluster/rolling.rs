@@ -8,7 +8,7 @@ use super::load::{self, Expectation, Rotation};
 use super::results::Rolling;
 use super::world::World;
 
-/// Duration of searches before the first stop, and after the last restart.
+/// How long clients search before the first stop and after the last restart.
 const MARGIN: Duration = Duration::from_secs(3);
 
 /// Takes each node out of the load balancer when it is told to stop, as Kubernetes does. The next node follows once

@@ -1,4 +1,4 @@
-//! Compares searches over several nodes with those over one, on the same repositories.
+//! Compares searches on several nodes with searches on one node that has the same repositories.
 
 use std::time::{Duration, Instant};
 
@@ -13,12 +13,12 @@ use crate::bench::engines::aeterna;
 use crate::bench::measure::Distribution;
 use crate::bench::patterns::Pattern;
 
-/// Number of passes. The best time of each search counts, and the median of the processor time.
+/// The report uses each search's best time and the median processor time of these passes.
 const PASSES: usize = 3;
-/// Duration without searches, to measure the nodes' background load.
+/// How long the nodes' background load is sampled.
 const IDLE: Duration = Duration::from_secs(4);
 
-/// Maximum processor time per second that idle nodes may use during the measurement.
+/// Nodes count as idle if together they use at most this many processor seconds per second.
 const QUIET: f64 = 0.1;
 /// Longest wait for background work after indexing.
 const QUIET_DEADLINE: Duration = Duration::from_secs(600);
@@ -73,7 +73,7 @@ fn cpu(world: &World) -> Result<f64> {
     world.running().map(|node| node.cpu()).sum()
 }
 
-/// Returns the processor time per second without searches.
+/// Returns the processor seconds per second that the nodes use without searches.
 fn idle(world: &World) -> Result<f64> {
     let (before, begun) = (cpu(world)?, Instant::now());
     std::thread::sleep(IDLE);

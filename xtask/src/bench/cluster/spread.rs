@@ -10,7 +10,6 @@ use anyhow::{Context, Result, bail};
 use crate::bench::corpus::Corpus;
 use crate::bench::imports;
 
-/// Minimum number of repositories.
 const AT_LEAST: usize = 100;
 /// A repository above this fraction (1/n) of the corpus is split, if it has subfolders.
 const LARGEST_PART: u64 = 50;
@@ -19,7 +18,6 @@ const SMALLEST_PART: u64 = 1000;
 /// Largest file that the benchmark reads from a repository, in bytes.
 const MAX_READ_BYTES: u64 = 16 << 10;
 
-/// A repository with a part of the corpus.
 pub(crate) struct Part {
     /// Name as `owner/name`.
     pub(crate) name: String,

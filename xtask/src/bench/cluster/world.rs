@@ -1,4 +1,4 @@
-//! A cluster for measurements: its nodes, and the servers that they need.
+//! A test cluster: its nodes, database and object store.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,7 +16,7 @@ use crate::s3::S3;
 use crate::servers::random_hex;
 
 pub(crate) const SHARDS: u32 = 64;
-/// Seconds without a heartbeat after which a node counts as dead: the default.
+/// The default heartbeat timeout, in seconds.
 pub(crate) const HEARTBEAT_TIMEOUT: u64 = 10;
 const KEY: &str = "cluster.key";
 const WAIT_TIMEOUT: Duration = Duration::from_secs(180);
@@ -111,7 +111,7 @@ impl World {
         self.settled(0)
     }
 
-    /// Sets the program for nodes that are started from now on.
+    /// Sets the binary for nodes that start later. Running nodes are not affected.
     pub(crate) fn use_binary(&mut self, binary: &Path) {
         binary.clone_into(&mut self.binary);
     }
@@ -160,7 +160,7 @@ impl World {
             format!("cluster.replicas={}", self.size.replicas),
             format!("cluster.heartbeat_timeout_seconds={HEARTBEAT_TIMEOUT}"),
             format!("cluster.key_file={}", self.key_file().display()),
-            // All nodes share one disk, which may be fairly full.
+            // The nodes share a disk that may be nearly full, which must not block placement.
             "cluster.disk_high_percent=100".to_owned(),
         ];
         settings.extend(self.backing.settings(&self.folder));
@@ -179,7 +179,6 @@ impl World {
         self.copied()
     }
 
-    /// Stops all nodes at the same time.
     pub(crate) fn stop_all(&mut self) -> Result<()> {
         for node in &self.nodes {
             node.ask_to_stop()?;
@@ -214,7 +213,7 @@ impl World {
         })
     }
 
-    /// Waits until every shard has all its copies, with everything that was committed before.
+    /// Waits until every shard has all its copies, and the copies include all earlier commits.
     pub(crate) fn copied(&self) -> Result<()> {
         self.uploaded()?;
         let begun = Instant::now();
@@ -246,7 +245,7 @@ impl World {
                 bail!("indexing failed: {failed}");
             }
             let is_done = |one: &Value| one["state"] == "ready" && one["symbols"] == "ready";
-            // A node's list only reports pending symbols for the repositories that this node indexes.
+            // Only the node that indexes a repository reports its pending symbols, so all nodes are checked.
             let done =
                 |part: &&Part| lists.iter().all(|list| list.get(&part.name).is_some_and(is_done));
             let indexed = parts.iter().filter(done).count();
@@ -267,18 +266,17 @@ impl World {
         repositories(self.running().next().context("no node runs")?)
     }
 
-    /// Returns the shards as a node sees them, by number.
+    /// Returns the shards that node `via` reports, ordered by shard number.
     pub(crate) fn shards(&self, via: usize) -> Result<Vec<Shard>> {
         shards(&self.nodes[via])
     }
 
-    /// Returns the index of the node with this name.
     pub(crate) fn index_of(&self, name: &str) -> Result<usize> {
         let place = self.nodes.iter().position(|node| node.name == name);
         place.with_context(|| format!("{name} is no node of this cluster"))
     }
 
-    /// Returns the index of the Raft leader, and waits until there is one.
+    /// Waits until there is a Raft leader, and returns its index.
     pub(crate) fn leader(&self) -> Result<usize> {
         self.wait("led", |world| {
             for node in world.running() {
@@ -315,7 +313,6 @@ impl World {
     }
 }
 
-/// Returns a node's list of repositories, by name.
 fn repositories(node: &Node) -> Result<BTreeMap<String, Value>> {
     let list = node.client().get("/api/v1/repos", &[("limit", "1000")])?.json()?;
     let list = list["repositories"].as_array().context("a list without `repositories`")?;
@@ -331,7 +328,7 @@ pub(crate) struct Shard {
     pub(crate) bytes: u64,
 }
 
-/// Returns the shards as a node sees them, by number.
+/// Returns the shards that `node` reports, ordered by shard number.
 pub(crate) fn shards(node: &Node) -> Result<Vec<Shard>> {
     let list = node.client().get("/api/v1/cluster/shards", &[])?.json()?;
     let list = list["shards"].as_array().context("a list without `shards`")?;

@@ -1,4 +1,4 @@
-//! Aeterna Code Search, as users run it: `aeterna serve`, with requests over HTTP.
+//! Runs `aeterna serve`, and sends requests to it over HTTP.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -33,7 +33,6 @@ pub(crate) struct Aeterna {
     started: Instant,
 }
 
-/// How far a repository has been indexed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// The text can be searched.
@@ -42,7 +41,7 @@ pub(crate) enum Stage {
     Symbols,
 }
 
-/// Returns the release binary, and builds it unless one is given.
+/// Returns `given`, or builds the release binary.
 pub(crate) fn binary(given: Option<&Path>) -> Result<PathBuf> {
     if let Some(path) = given {
         return path.canonicalize().with_context(|| format!("{} is not there", path.display()));
@@ -135,8 +134,8 @@ impl Aeterna {
         Ok(())
     }
 
-    /// Returns the server's own measurement of its indexing time in seconds, without fetching; `None` if it has no such
-    /// metric.
+    /// Returns the indexing time in seconds from the server's metrics, excluding fetches; `None` if the metric is
+    /// missing.
     pub(crate) fn indexing_seconds(&self) -> Result<Option<f64>> {
         let answer = self.client.get("/metrics", &[])?;
         Ok(sum_of("code_search_repo_indexing_duration_seconds_sum", &answer.body))
@@ -186,7 +185,7 @@ impl Aeterna {
         }
     }
 
-    /// Waits until the server has merged and recompressed its segments, and for [`IDLE`] more.
+    /// Waits until the server has merged and recompressed its segments, and has then been idle for [`IDLE`].
     pub(crate) fn wait_until_idle(&self, timeout: Duration) -> Result<()> {
         let until = Instant::now() + timeout;
         let mut before = self.state()?.cpu;
@@ -225,7 +224,6 @@ pub(crate) fn sum_of(metric: &str, text: &[u8]) -> Option<f64> {
     (!values.is_empty()).then(|| values.iter().sum())
 }
 
-/// Returns the query for a pattern, in Aeterna's syntax.
 pub(crate) fn query(pattern: &Pattern, want: Want) -> String {
     let content = match pattern.kind {
         Kind::Literal => {
@@ -285,7 +283,7 @@ fn files(answer: EveryMatch) -> Result<Files> {
     Ok(files)
 }
 
-/// The fields of an answer that are used. Answers can have hundreds of megabytes.
+/// Only the needed fields are deserialised, because an answer can have hundreds of megabytes.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct EveryMatch {

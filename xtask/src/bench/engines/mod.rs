@@ -15,7 +15,7 @@ use super::patterns::Pattern;
 /// Number of files on a first page.
 pub(crate) const PAGE: usize = 50;
 
-/// Part of the results that a search requests.
+/// Which results a search requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Want {
     /// The best `PAGE` files, with the lines around their matches.
@@ -51,19 +51,19 @@ pub(crate) trait Engine {
     /// Returns the label for the report's tables.
     fn name(&self) -> &'static str;
 
-    /// Returns the supported kinds of results. Only the first one is used for patterns with millions of matches.
+    /// Returns the supported kinds of results. Patterns with millions of matches use only the first kind.
     fn wants(&self) -> &'static [Want];
 
     /// Searches, and reads the complete answer.
     fn search(&mut self, pattern: &Pattern, want: Want) -> Result<Found>;
 
-    /// Returns how many files were read for a first page without matching, if the engine reports that.
+    /// Returns how many non-matching files the engine read for a first page, if it reports that.
     fn false_candidates(&mut self, _pattern: &Pattern) -> Result<Option<u64>> {
         Ok(None)
     }
 }
 
-/// Parses the output of `grep --count` with a NUL after the path: `path NUL count newline`.
+/// Parses output like that of `grep --count`: each line has a path, `separator` and a count.
 fn parse_counts(output: &[u8], separator: u8, prefix: &str) -> Matches {
     let mut matches = Matches::new();
     for line in output.split(|byte| *byte == b'\n') {

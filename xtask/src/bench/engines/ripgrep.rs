@@ -11,7 +11,7 @@ use crate::bench::patterns::{Kind, Pattern};
 use crate::children;
 use crate::tools::{self, DebianProgram};
 
-/// Includes hidden and ignored files, like the commit, but no binary files.
+/// Hidden and ignored files are searched, because the other engines index them. Binary files are skipped.
 const FLAGS: [&str; 7] = [
     "--no-config",
     "--no-ignore",

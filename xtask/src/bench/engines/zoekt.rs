@@ -1,4 +1,4 @@
-//! Zoekt: an index of trigram positions with content, with requests over HTTP.
+//! Zoekt, whose index holds trigram positions and file contents. It is queried over HTTP.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -47,7 +47,7 @@ pub(crate) fn index(
 ) -> Result<Usage> {
     let (indexer, _) = programs().context("zoekt-git-index and zoekt-webserver are not in PATH")?;
     let mut command = Command::new(indexer);
-    // With submodules, Zoekt always falls back from a delta to a full build.
+    // With submodules enabled, Zoekt ignores `-delta` and rebuilds the whole index.
     command.arg("-submodules=false").arg("-index").arg(folder);
     command.arg(if delta { "-delta=true" } else { "-incremental=false" });
     match symbols {
@@ -120,7 +120,6 @@ pub(crate) fn request(pattern: &Pattern, want: Want) -> serde_json::Value {
     json!({"Q": query, "Opts": options})
 }
 
-/// Returns the matching lines of an answer to `Want::Every`.
 fn lines(answer: EveryMatch) -> Matches {
     let files = answer.result.files.into_iter().flatten();
     files
@@ -128,7 +127,7 @@ fn lines(answer: EveryMatch) -> Matches {
         .collect()
 }
 
-/// The fields of an answer that are used. Answers can have hundreds of megabytes.
+/// Only the needed fields are deserialised, because an answer can have hundreds of megabytes.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct EveryMatch {

@@ -25,11 +25,11 @@ use crate::{children, paths};
 const BEGIN: &str = "<!-- written by `cargo xtask bench history`: begin -->";
 const END: &str = "<!-- written by `cargo xtask bench history`: end -->";
 const DEADLINE: Duration = Duration::from_secs(3600);
-/// Intervals of the searches that wait for a whole history, and for a push.
+/// Poll interval while a whole history is indexed.
 const SLOW_POLL: Duration = Duration::from_millis(250);
 const FAST_POLL: Duration = Duration::from_millis(5);
 const PUSHES: usize = 10;
-/// Differing results that are printed for one query.
+/// Maximum number of differing results that are printed per query.
 const SHOWN_DIFFERENCES: usize = 3;
 
 #[derive(clap::Args)]
@@ -194,7 +194,7 @@ fn among_many(
     first_pages(client, samples, &scope)
 }
 
-/// Indexes everything but the history, so that the next start spends its processor time on that alone.
+/// Indexes everything except the history, so that the next start measures only the indexing of the history.
 fn index_code(binary: &Path, data: &Path, samples: &[Sample]) -> Result<()> {
     let section = children::section("indexing the newest commits");
     let server = Aeterna::serve_with(binary, data, |command, _| {
@@ -226,7 +226,6 @@ fn first_page(client: &Client, query: &str) -> Result<(Value, Duration)> {
     Ok((answer.json().with_context(|| format!("searching for {query}"))?, answer.elapsed))
 }
 
-/// Repeats a search until its answer meets a condition.
 fn poll(
     client: &Client,
     query: &str,
@@ -268,7 +267,7 @@ fn first_pages(client: &Client, samples: &[Sample], scope: &str) -> Result<Vec<S
     Ok(rows)
 }
 
-/// Times two searches at each sampled commit. The first search has to index the files that earlier commits lack.
+/// Times two searches at each sampled commit. The first search also indexes the commit's files that the index lacks.
 fn at_commits(client: &Client, samples: &[Sample]) -> Result<Vec<String>> {
     let section = children::section("searching old commits");
     let (mut first, mut second, mut agreement) = (Vec::new(), Vec::new(), Agreement::default());
@@ -343,7 +342,7 @@ fn pushes(
 struct Agreement {
     queries: usize,
     equal: usize,
-    /// Number of results that git gave.
+    /// Number of results from git.
     expected: usize,
     missing: usize,
     extra: usize,

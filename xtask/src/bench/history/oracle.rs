@@ -19,12 +19,11 @@ use crate::paths;
 const WORD_BYTES: usize = 8;
 /// Maximum number of commits that are read to sample one word.
 const TRIES: usize = 200;
-/// Keeps the user's configuration from changing a diff.
+/// Options that override the user's diff configuration.
 const PLAIN_DIFF: [&str; 4] = ["--no-ext-diff", "--no-textconv", "--diff-algorithm=myers", "-M"];
 /// Maximum number of commits passed in one command line.
 const COMMITS_PER_CALL: usize = 5_000;
 
-/// The result of one `git log -G`.
 #[derive(Serialize, Deserialize)]
 struct Log {
     commits: BTreeSet<String>,
@@ -48,7 +47,7 @@ fn time_of_children() -> Result<Duration> {
 pub(super) struct Repository {
     pub(super) name: String,
     pub(super) git_dir: PathBuf,
-    /// The history of the default branch.
+    /// Commit ids of the default branch.
     pub(super) commits: Vec<String>,
 }
 
@@ -138,7 +137,7 @@ impl Repository {
         Ok(self.log_of_changes(word, &["HEAD"])?.processor)
     }
 
-    /// Returns the commits of `git log -G` for each word. The whole history is read once, for all of them.
+    /// Returns the commits that `git log -G` finds for each word. The whole history is read only once.
     pub(super) fn changing(&self, words: &[String]) -> Result<Vec<BTreeSet<String>>> {
         let any = self.log_of_changes(&words.join("|"), &["HEAD"])?;
         let any: Vec<&str> = any.commits.iter().map(String::as_str).collect();
@@ -153,12 +152,12 @@ impl Repository {
         words.iter().map(of_word).collect()
     }
 
-    /// Returns the commits of `git log --grep`.
+    /// Returns the commits that `git log --grep` finds.
     pub(super) fn mentioning(&self, word: &str) -> Result<BTreeSet<String>> {
         self.lines(&["log", "--format=%H", "--fixed-strings", "--grep", word, "HEAD"])
     }
 
-    /// Returns the text files of a commit that have a word, as `git grep` does.
+    /// Returns the text files in which `git grep` finds `word` at a commit.
     pub(super) fn files_with(&self, commit: &str, word: &str) -> Result<BTreeSet<String>> {
         let mut command = std::process::Command::new("git");
         command.arg("--git-dir").arg(&self.git_dir);

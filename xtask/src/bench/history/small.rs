@@ -1,4 +1,4 @@
-//! Cuts small repositories from the histories of real ones, to measure searches of many repositories.
+//! Builds small repositories from the file histories of real repositories, to measure searches of many repositories.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -15,7 +15,7 @@ use crate::{children, paths};
 
 /// Number of commits in a small repository.
 pub(super) const COMMITS: usize = 10;
-/// Number of the newest commits of a real repository from which small ones are cut.
+/// Only this many recent commits of a real repository are used.
 const SOURCE_COMMITS: &str = "--max-count=5000";
 
 struct Version {

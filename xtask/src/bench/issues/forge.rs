@@ -22,7 +22,7 @@ const WORDS: u64 = 60_000;
 const BEGINNINGS: &str = "b bl br c ch cl cr d dr f fl fr g gl gr h j k l m n p pl pr qu r s sc sh sk sl sp st str t th tr v w";
 const MIDDLES: &str = "a ai e ea ee i o oa oo ou u ie y";
 const ENDS: &str = "b ck d ft g l ld m mp n nd ng nt p r rd rk rm rn s sh ss st t th x";
-/// Creation time of the first issue, and seconds between two issues.
+/// Unix time at which the first issue was created.
 const FIRST: i64 = 1_500_000_000;
 const EVERY: i64 = 200;
 /// Block size of SHA-256 in bytes, for HMAC.
@@ -36,7 +36,7 @@ pub(super) struct Forge {
 
 struct Shared {
     issues: u64,
-    /// Comments that were added later, with the time of the change, by the number of their issue.
+    /// Comments added during the benchmark, as (time, text) by issue number.
     comments: Mutex<HashMap<u64, (i64, String)>>,
 }
 

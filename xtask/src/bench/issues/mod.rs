@@ -29,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const INDEXING_POLL_INTERVAL: Duration = Duration::from_secs(20);
 /// Number of searches of each kind.
 const SEARCHES: u64 = 200;
-/// Comments that are added and then searched for. Each adds a pack to the mirror, enough for two repacks.
+/// Number of comments to add and search for. Each adds a pack to the mirror, and this many cause two repacks.
 const COMMENTS: u64 = 120;
 
 /// Builds the nth query of one kind.

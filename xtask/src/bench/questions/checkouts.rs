@@ -16,14 +16,14 @@ use crate::children;
 
 /// A bare repository to index.
 pub(super) struct Snapshot {
-    /// Its name on the server, which requires an owner.
+    /// Name on the server, as `owner/name`.
     pub(super) name: String,
     pub(super) git_dir: PathBuf,
     pub(super) commit: String,
 }
 
 impl Snapshot {
-    /// Returns whether a server's list of repositories has this one at this commit.
+    /// Returns whether the server's list contains this repository at this commit.
     pub(super) fn is_among(&self, repositories: &[Value]) -> bool {
         let named = repositories.iter().filter(|repository| repository["name"] == self.name);
         let mut revisions = named.filter_map(|one| one["revisions"].as_array()).flatten();
@@ -35,7 +35,7 @@ pub(super) struct Checkout {
     /// `None` if the clone or its benchmark folder is missing.
     pub(super) snapshot: Option<Snapshot>,
     pub(super) is_pinned: bool,
-    /// Differences from the benchmark, as messages.
+    /// Messages that describe how the clone differs from what the benchmark expects.
     pub(super) problems: Vec<String>,
 }
 
@@ -46,7 +46,7 @@ impl Checkout {
 }
 
 /// Creates a bare repository in `scratch` from the clone in `folder`. Its only commit holds the benchmark's folder at
-/// the pinned commit, or at `HEAD` if the clone lacks that.
+/// the pinned commit, or at `HEAD` if the clone lacks the pinned commit.
 pub(super) fn prepare(wanted: &Repository, folder: &Path, scratch: &Path) -> Result<Checkout> {
     let Repository { name, url, revision, benchmark_root, .. } = wanted;
     let clone = folder.join(name);

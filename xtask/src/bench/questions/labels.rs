@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-/// One half of the repositories. In alphabetical order, repositories are assigned to the halves alternately.
+/// Repositories are sorted by name, and assigned to the two halves alternately.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Half {
     #[default]
@@ -47,7 +47,7 @@ pub(super) struct Question {
     secondary: Vec<Label>,
 }
 
-/// A labelled file. The lines of a span are ignored, because files are scored.
+/// A labelled file. Line ranges are ignored, because only whole files are scored.
 #[derive(Debug, Deserialize)]
 #[serde(untagged)]
 enum Label {

@@ -100,7 +100,7 @@ fn score_answers(options: &Options, folder: &Path) -> Result<()> {
         Ok(outcomes)
     })?;
     println!("\n{} of {} repositories, {pinned} at the pinned commit", present.len(), wanted.len());
-    // Nothing is tuned on the project's own questions, so they have no halves.
+    // The project's own questions are never used for tuning, so they are not split into halves.
     print!("{}", table::render(&outcomes, options.benchmark.is_some()));
     Ok(())
 }

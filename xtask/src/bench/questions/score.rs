@@ -7,13 +7,13 @@ use crate::bench::measure::to_f64;
 /// Files below this rank add nothing to the score.
 pub(super) const CUT: usize = 10;
 
-/// Returns whether `label` is `path` or its last components.
+/// Returns whether `label` equals `path` or the trailing components of `path`.
 pub(super) fn is_labelled(path: &str, label: &str) -> bool {
     path.strip_suffix(label).is_some_and(|rest| rest.is_empty() || rest.ends_with('/'))
 }
 
-/// Returns NDCG@10 of ranked paths. Each label gains 1 at the rank of its first file. The ideal ranking begins with all
-/// labels, including those that the index lacks.
+/// Returns NDCG@10 of ranked paths. Each label has a gain of 1 at the rank of the first path that matches it. The ideal
+/// ranking has all labels at the top, including files that the index lacks.
 pub(super) fn ndcg(paths: &[String], labels: &[&str]) -> f64 {
     let gain = |index: usize| 1.0 / to_f64(index as u64 + 2).log2();
     let found: BTreeSet<usize> = labels

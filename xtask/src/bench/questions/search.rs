@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use crate::bench::http::{self, Client};
 
-/// Status of a query with invalid syntax, which a question can have in exact mode.
+/// Status for a syntax error, which is expected when a question is parsed as an exact query.
 const BAD_REQUEST: u16 = 400;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

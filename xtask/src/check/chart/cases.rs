@@ -11,7 +11,7 @@ use super::Chart;
 use super::installed::Installed;
 use crate::children;
 
-/// Values besides those that every installation needs, with the expected output.
+/// Values to add to the required ones, and the expected output.
 struct Case {
     values: &'static str,
     arguments: &'static [&'static str],
