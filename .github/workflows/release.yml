@@ -24,7 +24,7 @@ jobs:
       - name: The tag is the version
         run: test "$GITHUB_REF_NAME" = "v$(cargo metadata --no-deps --format-version 1 | jq -r '.packages[0].version')"
       - run: cargo xtask package
-      # Signed by GitHub's identity of this workflow, through Sigstore.
+      # Sigstore signs the packages with this workflow's GitHub identity.
       - uses: actions/attest-build-provenance@v3
         with:
           subject-path: target/packages/aeterna*

@@ -1,4 +1,4 @@
-# Alerts for Prometheus. docs/alerts.md says what to do about each.
+# Alerts for Prometheus. docs/alerts.md has a runbook for each alert.
 groups:
   - name: aeterna
     rules:

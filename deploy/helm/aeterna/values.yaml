@@ -14,7 +14,7 @@ settings:
   # With two copies of each shard, searches stay complete when a node is lost or replaced.
   cluster.replicas: 2
 
-# PostgreSQL database of all nodes.
+# PostgreSQL database that all nodes share.
 database:
   # Secret with its URL, including user and password. Required.
   existingSecret: ""
@@ -28,17 +28,17 @@ redis:
   # Key of the URL in the Secret.
   secretKey: url
 
-# Bucket of all nodes.
+# Bucket that all nodes share.
 coldStorage:
   # s3, gcs or azure
   provider: s3
-  # Required; on Azure the container.
+  # Name of the bucket, or of the container on Azure. Required.
   bucket: ""
   # Storage account on Azure.
   account: ""
   prefix: ""
   region: ""
-  # URL of an S3 server, or of the Azure account's blob service. Default: the public cloud's.
+  # URL of an S3 server, or of the Azure account's blob service. Default: the provider's public endpoint.
   endpoint: ""
   # Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, with GOOGLE_SERVICE_ACCOUNT_KEY or with
   # AZURE_STORAGE_ACCOUNT_KEY. Default: the identity of the service account.
@@ -55,7 +55,7 @@ backup:
   existingSecret: ""
   # Disk for a copy of the bucket without the index.
   size: 100Gi
-  # Weekly restore of the newest backups into a server of its own, which is compared with the cluster. The image also needs
+  # Weekly restore of the newest backups into a temporary server, which is compared with the cluster. The image also needs
   # aeterna, jq, pgBackRest and PostgreSQL, and the Secret needs pgBackRest's configuration or DRILL_DATABASE_URL.
   drill:
     enabled: false
@@ -67,12 +67,12 @@ backup:
 openid:
   issuer: ""
   clientId: ""
-  # Secret whose key client-secret has the client secret. A public client has none.
+  # Secret with the key client-secret. A public client needs none.
   existingSecret: ""
 
 # Mail server for search alerts. Its other settings, such as smtp.host, belong in settings; see docs/search-alerts.md.
 smtp:
-  # Secret whose key password has the password of smtp.user.
+  # Secret with the password of smtp.user, under the key password.
   existingSecret: ""
 
 # Secret with the cluster key (key) and the administrator token (token), at least 32 characters each. Default: created at
@@ -135,7 +135,7 @@ serviceMonitor:
   labels: {}
 
 serviceAccount:
-  # Such as eks.amazonaws.com/role-arn, for access to the bucket.
+  # Annotations that grant access to the bucket, such as eks.amazonaws.com/role-arn.
   annotations: {}
 
 # Security contexts of pods and their containers, in addition to the chart's: user and group 65532 (on OpenShift, those of

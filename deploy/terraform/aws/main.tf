@@ -117,7 +117,7 @@ resource "aws_db_instance" "this" {
   tags                      = var.tags
 }
 
-# Pods with the chart's service account take this role.
+# Pods with the chart's service account assume this IAM role.
 data "aws_iam_policy_document" "trust" {
   statement {
     actions = ["sts:AssumeRoleWithWebIdentity"]

@@ -70,7 +70,7 @@ resource "azurerm_postgresql_flexible_server" "this" {
   depends_on = [azurerm_private_dns_zone_virtual_network_link.this]
 }
 
-# Extensions that the nodes may create: an index for finding repositories by a part of their names.
+# Allows the extension for the index that finds repositories by a substring of their names.
 resource "azurerm_postgresql_flexible_server_configuration" "extensions" {
   name      = "azure.extensions"
   server_id = azurerm_postgresql_flexible_server.this.id
@@ -81,7 +81,7 @@ resource "azurerm_postgresql_flexible_server_database" "this" {
   name      = "search"
   server_id = azurerm_postgresql_flexible_server.this.id
 
-  # Nodes try to create extensions once.
+  # Nodes try to create the extensions only once, so Azure must allow them first.
   depends_on = [azurerm_postgresql_flexible_server_configuration.extensions]
 }
 

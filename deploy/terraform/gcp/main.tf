@@ -90,7 +90,7 @@ resource "google_storage_bucket_iam_member" "this" {
   member = google_service_account.this.member
 }
 
-# Pods with the chart's service account act as this one.
+# Pods with the chart's service account act as this Google service account.
 resource "google_service_account_iam_member" "this" {
   service_account_id = google_service_account.this.name
   role               = "roles/iam.workloadIdentityUser"

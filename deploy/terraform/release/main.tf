@@ -1,4 +1,4 @@
-# Secrets of a release of the Helm chart, and the values that name them; the same for every cloud.
+# Kubernetes Secrets for a release of the Helm chart, and the values that refer to them. All cloud modules use this.
 
 terraform {
   required_version = ">= 1.5"

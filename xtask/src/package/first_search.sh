@@ -1,5 +1,5 @@
-# Indexes a new repository with an installed `aeterna`, and searches it. Its arguments are the command that starts the
-# server.
+# Indexes a new repository with an installed `aeterna`, and searches it. The script's arguments are the command that
+# starts the server.
 set -eu
 folder=$(mktemp -d)
 git init --quiet "$folder/project"

@@ -1,4 +1,4 @@
-{{/* The spec of a claim for backups, with .size and .root. */}}
+{{/* The spec of a PersistentVolumeClaim for backups. Takes .size and .root. */}}
 {{- define "aeterna.backupClaim" -}}
 accessModes: [ReadWriteOnce]
 {{- with .root.Values.persistence.storageClass }}
@@ -9,8 +9,8 @@ resources:
     storage: {{ .size }}
 {{- end }}
 
-{{/* A CronJob that runs a script of files/ on backups. Beside .root, it takes .name, .schedule, .retries, .command, .args, the
-volume .folder, and further variables .env. */}}
+{{/* A CronJob that runs a backup script from files/. Takes .root, .name, .schedule, .retries, .command, .args, the
+volume .folder, and additional variables .env. */}}
 {{- define "aeterna.backupJob" -}}
 {{- $name := include "aeterna.name" .root }}
 {{- with .root -}}
@@ -69,7 +69,7 @@ spec:
                 {{- if eq $cold.provider "gcs" }}
                 - name: RCLONE_CONFIG_BUCKET_TYPE
                   value: google cloud storage
-                # Buckets with uniform access refuse objects with access lists of their own.
+                # Buckets with uniform bucket-level access refuse per-object ACLs.
                 - name: RCLONE_CONFIG_BUCKET_BUCKET_POLICY_ONLY
                   value: "true"
                 {{- else if eq $cold.provider "azure" }}

@@ -9,7 +9,7 @@
   valueFrom:
     fieldRef:
       fieldPath: status.podIP
-# Pods have the label from Kubernetes 1.35 on.
+# Kubernetes 1.35 and later copy the node's zone label to its pods.
 - name: AETERNA_CLUSTER_ZONE
   valueFrom:
     fieldRef:
@@ -32,7 +32,7 @@
   value: 0.0.0.0:8083
 - name: AETERNA_HTTP_SHUTDOWN_TIMEOUT_SECONDS
   value: {{ .Values.shutdownSeconds | quote }}
-# The ingress speaks TLS with clients.
+# The ingress terminates TLS.
 - name: AETERNA_HTTP_BEHIND_PROXY
   value: "true"
 {{- if .Values.ingress.enabled }}

@@ -19,7 +19,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | quote }}
 {{- if and (kindIs "float64" .) (eq (floor .) (float64 .)) }}{{ int64 . }}{{ else }}{{ . }}{{ end }}
 {{- end }}
 
-{{/* OpenShift gives each namespace users of its own, and refuses others. */}}
+{{/* OpenShift assigns each namespace a range of user ids, and refuses pods with other ids. */}}
 {{- define "aeterna.podSecurityContext" -}}
 {{- $user := dict "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "fsGroupChangePolicy" "OnRootMismatch" }}
 {{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
@@ -48,7 +48,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | quote }}
 {{- int64 $bytes }}
 {{- end }}
 
-{{/* Fails where an upgrade would change the claims for disks, which Kubernetes refuses without saying what to do. */}}
+{{/* Fails with advice if an upgrade would change the volume claim templates, which Kubernetes forbids. */}}
 {{- define "aeterna.checkClaims" -}}
 {{- $disk := .Values.persistence }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "aeterna.name" .) }}

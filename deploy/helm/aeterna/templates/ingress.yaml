@@ -7,10 +7,10 @@
 {{- end }}
 {{- /* The default class may be NGINX, too. */}}
 {{- if or (not .className) (contains "nginx" .className) }}
-{{- /* Search results are streamed. */}}
+{{- /* Search results are streamed, so they must not be buffered. */}}
 {{- $_ := set $annotations "nginx.ingress.kubernetes.io/proxy-buffering" "off" }}
 {{- $_ := set $annotations "nginx.ingress.kubernetes.io/proxy-read-timeout" "600" }}
-{{- /* Webhooks of GitHub have up to 25 MB, and more as a form. The limit of NGINX is 1 MB. */}}
+{{- /* GitHub's webhook payloads have up to 25 MB, and more if form-encoded. NGINX's default limit is 1 MB. */}}
 {{- $_ := set $annotations "nginx.ingress.kubernetes.io/proxy-body-size" "64m" }}
 {{- if .affinity }}
 {{- $_ := set $annotations "nginx.ingress.kubernetes.io/upstream-hash-by" "$http_x_repo_id" }}

@@ -15,7 +15,7 @@ spec:
       port: {{ .Values.service.port }}
       targetPort: api
 ---
-# Nodes find each other here, before they are ready.
+# Nodes discover each other through this headless Service, so it includes pods that are not ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -10,7 +10,7 @@ spec:
   replicas: {{ . }}
   {{- end }}
   serviceName: {{ $name }}-nodes
-  # Nodes need each other to start. Updates replace one pod at a time nonetheless.
+  # Pods start in parallel, because a node needs its peers to become ready. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{- include "aeterna.selector" . | nindent 6 }}
@@ -27,9 +27,9 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: false
-      # Variables such as AETERNA_PORT would look like settings.
+      # Service links would set variables such as AETERNA_PORT, which the server would read as settings.
       enableServiceLinks: false
-      # The preStop hook, the graceful shutdown, and time to exit.
+      # Covers the preStop hook, the graceful shutdown, and a margin for exiting.
       terminationGracePeriodSeconds: {{ add .Values.shutdownSeconds 15 }}
       securityContext: {{- include "aeterna.podSecurityContext" . | nindent 8 }}
       {{- with .Values.image.pullSecrets }}
