@@ -33,7 +33,7 @@ const SHORT_RUNS: [[&str; 3]; 2] = [["4", "2.5", "1"], ["9", "2", "2"]];
 const IP: DebianProgram = DebianProgram {
     program: "ip",
     package: "iproute2",
-    needed_for: "hosts of their own for nodes",
+    needed_for: "the nodes' network namespaces",
 };
 
 #[derive(clap::Args)]
@@ -85,7 +85,7 @@ pub(crate) fn short_runs(xtask: &Path, aeterna: &Path, chaos: &Path) -> [Command
 /// Only the current thread enters the new network namespace. Processes that it starts afterwards inherit it.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
-    let section = children::section("what chaos needs");
+    let section = children::section("preparing chaos");
     prepare()?;
     Postgres::prepare()?;
     S3::prepare()?;
@@ -154,8 +154,8 @@ fn make_network() -> Result<()> {
 
 fn new_network() -> Result<()> {
     unshare(CloneFlags::CLONE_NEWNET).context(
-        "chaos needs network namespaces, to part nodes from one another: run it as root on Linux \
-         (CAP_SYS_ADMIN and CAP_NET_ADMIN), where making them is allowed",
+        "chaos needs network namespaces, to isolate nodes: run it as root on Linux \
+         (CAP_SYS_ADMIN and CAP_NET_ADMIN), where creating them is allowed",
     )
 }
 

@@ -12,7 +12,7 @@ pub(crate) fn workspace() -> Result<PathBuf> {
     let xtask = Path::new(&xtask);
     let root = xtask.parent().context("xtask's folder has no parent")?;
     if !root.join("Cargo.toml").is_file() {
-        bail!("{} is no repository of this project", root.display());
+        bail!("{} is not a clone of this project", root.display());
     }
     Ok(root.to_owned())
 }

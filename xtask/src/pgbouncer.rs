@@ -64,7 +64,7 @@ impl PgBouncer {
         let until = Instant::now() + START_DEADLINE;
         while TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_err() {
             if running.has_ended()? || Instant::now() >= until {
-                bail!("PgBouncer does not start; it said:\n{}", fs::read_to_string(&log)?);
+                bail!("PgBouncer does not start; its log:\n{}", fs::read_to_string(&log)?);
             }
             std::thread::sleep(POLL_INTERVAL);
         }

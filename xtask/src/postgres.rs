@@ -273,10 +273,10 @@ fn wait_until_ready(log: impl Read + Send + 'static, file: &Path) -> Result<()> 
             }
             Ok(line) => lines.push(line),
             Err(mpsc::RecvTimeoutError::Disconnected) => {
-                bail!("it ended and said:\n{}", lines.join("\n"))
+                bail!("the server exited; its log:\n{}", lines.join("\n"))
             }
             Err(mpsc::RecvTimeoutError::Timeout) => {
-                bail!("not ready within {START_DEADLINE:?}; it said:\n{}", lines.join("\n"))
+                bail!("not ready within {START_DEADLINE:?}; its log:\n{}", lines.join("\n"))
             }
         }
     }

@@ -206,7 +206,7 @@ impl S3 {
                 let log = fs::read_to_string(self.folder.join("log")).unwrap_or_default();
                 let last: Vec<&str> = log.lines().rev().take(20).collect();
                 let last: Vec<&str> = last.into_iter().rev().collect();
-                bail!("not ready within {START_DEADLINE:?}; it said:\n{}", last.join("\n"));
+                bail!("not ready within {START_DEADLINE:?}; its log:\n{}", last.join("\n"));
             }
             std::thread::sleep(POLL_INTERVAL);
         }

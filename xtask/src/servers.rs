@@ -76,7 +76,7 @@ pub(crate) fn attempt<T>(times: usize, mut start: impl FnMut() -> Result<T>) -> 
 /// Restarts a server that has just exited, with retries: its children may still hold its shared memory or ports.
 pub(crate) fn start_again(mut start: impl FnMut() -> Result<Running>) -> Result<Running> {
     attempt(STARTS_AGAIN, || start().inspect_err(|_| std::thread::sleep(START_AGAIN)))
-        .context("it does not start again")
+        .context("the server does not restart")
 }
 
 /// A temporary folder, which is deleted on drop. If this program is killed, the next run that creates a folder with the
@@ -136,7 +136,7 @@ pub(crate) fn start_http(command: &mut Command, ready: &str, log: &Path) -> Resu
     let until = Instant::now() + START_DEADLINE;
     while ureq::get(ready).call().is_err() {
         if server.has_ended()? || Instant::now() >= until {
-            bail!("not ready within {START_DEADLINE:?}; it said:\n{}", fs::read_to_string(log)?);
+            bail!("not ready within {START_DEADLINE:?}; its log:\n{}", fs::read_to_string(log)?);
         }
         std::thread::sleep(POLL_INTERVAL);
     }

@@ -61,7 +61,7 @@ pub(super) fn run() -> Result<()> {
 }
 
 fn figures<T: serde::de::DeserializeOwned>(line: &str) -> Result<T> {
-    serde_json::from_str(line).with_context(|| format!("not figures: {line}"))
+    serde_json::from_str(line).with_context(|| format!("cannot parse the results: {line}"))
 }
 
 fn table(all: &[Figures], searches: &Searches) -> Result<String> {

@@ -60,7 +60,9 @@ pub(super) fn run() -> Result<()> {
     let root = paths::workspace()?;
     let figures = example(&root, "catalog")?;
     let mut tables = table(&figures)?;
-    let [jobs] = &example::<Jobs>(&root, "jobs")?[..] else { bail!("not one line of figures") };
+    let [jobs] = &example::<Jobs>(&root, "jobs")?[..] else {
+        bail!("expected one line of results")
+    };
     tables += &jobs_table(jobs)?;
     print!("{tables}");
     let document = root.join(DOCUMENT);
@@ -78,9 +80,9 @@ fn example<T: DeserializeOwned>(root: &Path, name: &str) -> Result<Vec<T>> {
     let mut command = Command::new("cargo");
     command.current_dir(root).args(words).env("DATABASE_URL", postgres.url());
     let measured = children::output(&mut command)?;
-    let figures = measured
-        .lines()
-        .map(|line| serde_json::from_str(line).with_context(|| format!("not figures: {line}")));
+    let figures = measured.lines().map(|line| {
+        serde_json::from_str(line).with_context(|| format!("cannot parse the results: {line}"))
+    });
     figures.collect()
 }
 

@@ -64,7 +64,7 @@ fn length_of_request(reader: &mut impl BufRead) -> Result<Option<u64>> {
         reader.read_line(&mut line)?;
         let Some((name, value)) = line.trim_end().split_once(':') else { return Ok(Some(length)) };
         if name.eq_ignore_ascii_case("content-length") {
-            length = value.trim().parse().context("a request whose length is no number")?;
+            length = value.trim().parse().context("invalid Content-Length")?;
         }
     }
 }

@@ -172,7 +172,7 @@ fn tags(ctags: &Path, repository: &Path) -> Result<Vec<Tag>> {
     let output = running.wait_with_output()?;
     writer.join().ok().context("the list of files was not written")??;
     if !output.status.success() {
-        bail!("{} failed: it wants to be Universal Ctags with JSON", ctags.display());
+        bail!("{} failed: Universal Ctags with JSON support is required", ctags.display());
     }
     let lines = output.stdout.split(|byte| *byte == b'\n');
     // Lines that do not parse are ctags' metadata, or have a file name that is not UTF-8.

@@ -226,7 +226,7 @@ impl Bench {
 fn written(pid: i32) -> Result<u64> {
     let io = fs::read_to_string(format!("/proc/{pid}/io"))?;
     let line = io.lines().find_map(|line| line.strip_prefix("write_bytes: "));
-    Ok(line.context("the kernel does not count what is written")?.trim().parse()?)
+    Ok(line.context("the kernel does not report written bytes")?.trim().parse()?)
 }
 
 fn table(

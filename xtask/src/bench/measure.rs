@@ -127,7 +127,7 @@ fn cpu_seconds(stat: &str) -> Result<f64> {
         .take(4)
         .map(|field| field.parse::<u64>().unwrap_or_default())
         .sum();
-    let per_second = sysconf(SysconfVar::CLK_TCK)?.context("the kernel names no clock tick")?;
+    let per_second = sysconf(SysconfVar::CLK_TCK)?.context("cannot read the clock tick rate")?;
     Ok(to_f64(ticks) / to_f64(u64::try_from(per_second)?))
 }
 

@@ -130,7 +130,7 @@ fn parse(text: &str) -> Result<Vec<Pair>> {
         .enumerate()
         .filter(|(_, line)| !line.trim().is_empty())
         .map(|(number, line)| {
-            serde_json::from_str(line).with_context(|| format!("line {} is no pair", number + 1))
+            serde_json::from_str(line).with_context(|| format!("line {} is invalid", number + 1))
         })
         .collect()
 }

@@ -181,8 +181,9 @@ pub(crate) trait Kept: Serialize + DeserializeOwned {
         let text = fs::read(file).with_context(|| {
             format!("{} is not there: run `{}` first", file.display(), Self::COMMAND)
         })?;
-        serde_json::from_slice(&text)
-            .with_context(|| format!("{} is of another version: measure again", file.display()))
+        serde_json::from_slice(&text).with_context(|| {
+            format!("{} has an incompatible format: measure again", file.display())
+        })
     }
 
     /// Replaces the file atomically.

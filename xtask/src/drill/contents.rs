@@ -58,7 +58,7 @@ impl Contents {
     fn add_another(&self, world: &World) -> Result<String> {
         let name = self.repositories.make_another()?;
         if !self.repositories.add(client(world), &name)? {
-            bail!("{name} is refused, though nothing happens to the cluster");
+            bail!("the cluster refused {name}, though no fault was injected");
         }
         self.repositories.find_added(&[client(world).clone()], &name)?;
         Ok(name)
@@ -89,7 +89,7 @@ impl Contents {
         lost_at: Instant,
     ) -> Result<String> {
         let wanted = self.repositories.permanent_files();
-        eventually("not everything is found", || {
+        eventually("repositories are still missing", || {
             Ok(search(client(world), Repositories::PERMANENT_QUERY)?.files == wanted)
         })?;
         added.describe(lost_at, |name| {

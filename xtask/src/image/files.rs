@@ -56,7 +56,7 @@ impl Files {
             return self.add(&folder.join(target), plain(&place));
         }
         if !about.is_file() {
-            bail!("{} is no file", from.display());
+            bail!("{} is not a file", from.display());
         }
         self.0.insert(to, Entry::File(from.to_owned()));
         for library in libraries(from)? {

@@ -184,7 +184,7 @@ impl Release {
         let nodes: Result<Vec<String>> =
             (0..super::NODES).map(|number| place(&format!("{FULL_NAME}-{number}"))).collect();
         let node = nodes?.into_iter().find(|node| *node != client);
-        let node = node.context("all pods are on one Kubernetes node, which is not killed")?;
+        let node = node.context("all pods are on one Kubernetes node, so it cannot be killed")?;
         shell(kill, &node)?;
         self.wait_for("condition=Ready=Unknown", &format!("node/{node}"))?;
         wait_for_proxies(self)?;

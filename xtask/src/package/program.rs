@@ -41,7 +41,9 @@ pub(super) fn needed_glibc(program: &[u8]) -> Result<(u32, u32)> {
             Some((major.parse().ok()?, minor.split('.').next()?.parse().ok()?))
         })
         .max()
-        .context("the program names no version of glibc, so it is no program for Linux with glibc")
+        .context(
+            "the program has no glibc symbol versions; packages need a build for Linux with glibc",
+        )
 }
 
 pub(super) fn output(program: &Path, arguments: &[&str]) -> Result<String> {

@@ -25,7 +25,7 @@ const EXPECTED: &str = "fn needle() {}";
 const MMDEBSTRAP: DebianProgram = DebianProgram {
     program: "mmdebstrap",
     package: "mmdebstrap",
-    needed_for: "a fresh Debian that packages are installed on",
+    needed_for: "testing packages on a fresh Debian",
 };
 const RPM: DebianProgram =
     DebianProgram { program: "rpm", package: "rpm", needed_for: "the test of the RPM package" };
@@ -121,7 +121,7 @@ fn timed(package: &Path, install: impl FnOnce() -> Result<()>) -> Result<()> {
     let duration = started.elapsed();
     println!("{}: installed and searched in {}", package.display(), children::seconds(duration));
     if duration > DEADLINE {
-        bail!("that takes longer than {}", children::seconds(DEADLINE));
+        bail!("the trial took longer than {}", children::seconds(DEADLINE));
     }
     Ok(())
 }
@@ -142,7 +142,7 @@ fn inside(root: &Path) -> Command {
 fn as_service(root: &Path) -> Result<()> {
     let unit = fs::read_to_string(root.join("usr/lib/systemd/system/aeterna.service"))?;
     let start = unit.lines().find_map(|line| line.strip_prefix("ExecStart="));
-    let start: Vec<&str> = start.context("the unit starts nothing")?.split(' ').collect();
+    let start: Vec<&str> = start.context("the unit has no ExecStart")?.split(' ').collect();
     let home = "/var/lib/aeterna";
     children::run(inside(root).args(["install", "--directory", "--owner=aeterna", home]))?;
     let mut command = inside(root);

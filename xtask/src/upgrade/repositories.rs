@@ -129,10 +129,10 @@ impl Repositories {
         let wanted = self.permanent_files();
         for client in clients {
             // The copy of a shard may still lack a new repository, which the answer reports.
-            eventually("something is left out", || {
+            eventually("answers are still incomplete", || {
                 let found = search(client, Self::PERMANENT_QUERY)?;
                 if found.files != wanted {
-                    bail!("{:?} is found, and left out is {}", found.files, found.skipped);
+                    bail!("found {:?}; skipped: {}", found.files, found.skipped);
                 }
                 Ok(found.is_complete)
             })?;
@@ -162,7 +162,7 @@ impl Repositories {
             let via = |more: usize| &clients[(at + more) % clients.len()];
             let name = self.make_another()?;
             if !self.add(via(0), &name)? {
-                bail!("{name} is refused, though nothing happens to the cluster");
+                bail!("the cluster refused {name}, though no fault was injected");
             }
             self.find_added(clients, &name)?;
 

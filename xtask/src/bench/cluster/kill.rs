@@ -62,7 +62,7 @@ pub(super) fn measure(
 fn shard_of(world: &World, repository: &str) -> Result<usize> {
     let repositories = world.repositories()?;
     let shard = repositories.get(repository).and_then(|one| one["shard"].as_u64());
-    usize::try_from(shard.context("the large repository is not listed")?).context("a large number")
+    usize::try_from(shard.context("the large repository is not listed")?).context("invalid shard")
 }
 
 /// Waits until every shard has a live owner. Returns how long that took for shard `number`, and for all shards.

@@ -80,7 +80,7 @@ pub(super) fn parse_answer(answer: &Answer) -> Result<SearchAnswer> {
     let at = body.windows(STATS.len()).rposition(|bytes| bytes == STATS);
     let at = at.context("an answer without `stats`")?;
     let about = [b"{", &body[at + 2..]].concat();
-    let about = serde_json::from_slice(&about).context("what follows the results is no JSON")?;
+    let about = serde_json::from_slice(&about).context("invalid JSON after the results")?;
     Ok(SearchAnswer { results: body[..=at].to_vec(), about })
 }
 

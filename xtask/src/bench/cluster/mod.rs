@@ -165,7 +165,7 @@ impl<'a> Bench<'a> {
             section.done();
         }
         if self.wants(Row::Forward) {
-            let section = children::section("bench: the wrong node");
+            let section = children::section("bench: forwarding");
             run.forward = forward::measure(&world, &self.parts)?;
             run.save(file)?;
             section.done();
@@ -244,7 +244,7 @@ impl<'a> Bench<'a> {
     }
 
     fn with_copies(&self, world: &mut World, run: &mut ClusterRun) -> Result<()> {
-        let section = children::section("bench: two copies of everything");
+        let section = children::section("bench: two copies of each shard");
         if world.replicas() != 2 {
             world.restart_with_replicas(2)?;
         }

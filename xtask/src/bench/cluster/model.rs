@@ -40,7 +40,7 @@ pub(super) fn measure(binary: &Path, is_beside: bool) -> Result<Vec<Model>> {
         }
         let output = children::output(&mut command)?;
         let model: Model =
-            serde_json::from_str(&output).context("the model printed something else")?;
+            serde_json::from_str(&output).context("cannot parse the model's output")?;
         println!("{model:?}");
         models.push(model);
     }

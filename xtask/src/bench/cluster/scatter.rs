@@ -90,7 +90,7 @@ fn quiet(world: &World) -> Result<f64> {
         }
         if Instant::now() > until {
             bail!(
-                "the nodes still use {idle:.2} s of processor time a second, and nothing is asked"
+                "the nodes still use {idle:.2} processor seconds per second without any requests"
             );
         }
     }

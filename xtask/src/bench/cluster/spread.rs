@@ -132,7 +132,7 @@ fn split(whole: Group) -> Result<Vec<Group>> {
     }
     if groups.len() < AT_LEAST {
         bail!(
-            "the corpus has {} folders; {AT_LEAST} are needed for as many repositories",
+            "the corpus has {} folders; the benchmark needs {AT_LEAST}, one per repository",
             groups.len()
         );
     }

@@ -193,7 +193,7 @@ impl World {
     /// Waits until a node reports that every shard is served and every running node is alive.
     pub(crate) fn settled(&self, via: usize) -> Result<()> {
         let running = self.running().count();
-        self.wait("settled", |world| {
+        self.wait("stable cluster", |world| {
             let status = world.nodes[via].status()?;
             let nodes = status["nodes"].as_array().map_or(&[][..], Vec::as_slice);
             let alive = nodes.iter().filter(|node| node["state"] == "alive").count();
@@ -204,7 +204,7 @@ impl World {
 
     /// Waits until everything is uploaded to cold storage.
     pub(crate) fn uploaded(&self) -> Result<()> {
-        self.wait("uploaded", |world| {
+        self.wait("complete upload", |world| {
             let mut waiting = 0.0;
             for node in world.running() {
                 waiting += node.metric("code_search_shards_not_uploaded")?;
@@ -218,7 +218,7 @@ impl World {
         self.uploaded()?;
         let begun = Instant::now();
         let wanted = f64::from(self.size.shards * (self.size.replicas - 1));
-        self.wait("copied", |world| {
+        self.wait("complete set of copies", |world| {
             let (mut copies, mut oldest) = (0.0, 0.0_f64);
             let elapsed = begun.elapsed().as_secs_f64();
             for node in world.running() {
@@ -273,12 +273,12 @@ impl World {
 
     pub(crate) fn index_of(&self, name: &str) -> Result<usize> {
         let place = self.nodes.iter().position(|node| node.name == name);
-        place.with_context(|| format!("{name} is no node of this cluster"))
+        place.with_context(|| format!("{name} is not a node of this cluster"))
     }
 
     /// Waits until there is a Raft leader, and returns its index.
     pub(crate) fn leader(&self) -> Result<usize> {
-        self.wait("led", |world| {
+        self.wait("Raft leader", |world| {
             for node in world.running() {
                 if let Some(leader) = node.status()?["raft"]["leader"].as_str() {
                     return world.index_of(leader).map(Some);
@@ -300,7 +300,7 @@ impl World {
             }
             if Instant::now() > until {
                 let status = self.running().next().map(Node::status);
-                bail!("not {what} after {WAIT_TIMEOUT:?}: {status:?}");
+                bail!("no {what} after {WAIT_TIMEOUT:?}: {status:?}");
             }
             poll_pause()?;
         }

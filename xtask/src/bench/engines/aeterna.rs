@@ -200,7 +200,7 @@ impl Aeterna {
             }
             before = used;
         }
-        bail!("the server still works {timeout:?} after the last repository was indexed")
+        bail!("the server is still busy {timeout:?} after the last repository was indexed")
     }
 }
 
@@ -267,7 +267,7 @@ struct Files {
 /// Returns the files of an answer, which must be complete.
 fn files(answer: EveryMatch) -> Result<Files> {
     if !answer.complete || answer.next_cursor.is_some() {
-        bail!("an answer with count:all is cut: {}", answer.skipped);
+        bail!("an answer with count:all is truncated: {}", answer.skipped);
     }
     let mut files = Files::default();
     for result in answer.results {

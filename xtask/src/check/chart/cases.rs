@@ -125,7 +125,7 @@ fn check_upgrades(chart: &Chart) -> Result<()> {
         let refused = upgrade(chart, "statefulsets", &nodes, value)?;
         let stderr = String::from_utf8_lossy(&refused.stderr);
         if refused.status.success() || !stderr.contains("\"Larger disks\" in docs/kubernetes.md") {
-            bail!("the error for the value {value} does not lead to the page: {stderr}");
+            bail!("the error for the value {value} does not link to the manual: {stderr}");
         }
     }
     Ok(())
