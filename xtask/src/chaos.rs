@@ -27,7 +27,7 @@ const NETWORK: &str = "10.77.0.0/24";
 const FOLDER_PREFIX: &str = "aeterna-chaos-";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The short runs as [seed, minutes, replicas]. Each is long enough to inject most kinds of faults.
+/// The short runs as seed, minutes and replicas. Each is long enough to inject most kinds of faults.
 const SHORT_RUNS: [[&str; 3]; 2] = [["4", "2.5", "1"], ["9", "2", "2"]];
 
 const IP: DebianProgram = DebianProgram {
