@@ -82,7 +82,7 @@ impl Gitea {
             children::run(Command::new("cp").arg("-r").arg(module.folder.join(part)).arg(folder))?;
         }
         children::run(Command::new("chmod").args(["-R", "u+w,a+rX"]).arg(folder))?;
-        // The module lacks the built front end.
+        // The Go module lacks the compiled front end, so a placeholder takes its place.
         let assets = folder.join("public/assets/.vite");
         fs::create_dir_all(&assets)?;
         fs::write(assets.join("manifest.json"), "{}")?;

@@ -168,7 +168,7 @@ impl<'a> Sampler<'a> {
         }))
     }
 
-    /// Returns a name of at least five characters.
+    /// Returns a random identifier of at least five characters.
     fn name(&mut self) -> Result<Option<String>> {
         let Some(line) = self.line()? else {
             return Ok(None);
@@ -201,7 +201,7 @@ impl<'a> Sampler<'a> {
     }
 }
 
-/// Returns the ranges of all names in `line` with at least three characters.
+/// Returns the ranges of all identifiers in `line` with at least three characters.
 fn tokens(line: &str) -> Vec<(usize, usize)> {
     let mut tokens = Vec::new();
     let mut start = None;

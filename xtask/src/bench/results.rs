@@ -112,7 +112,7 @@ pub(crate) struct Agreement {
     pub(crate) engine: String,
     pub(crate) patterns: usize,
     pub(crate) same: usize,
-    /// Reasons for different answers, with the number of (pattern, file) pairs and an example.
+    /// For each reason why answers differ: the number of affected (pattern, file) pairs, and an example.
     pub(crate) reasons: BTreeMap<String, (u64, String)>,
 }
 

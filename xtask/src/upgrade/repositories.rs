@@ -15,7 +15,7 @@ use crate::bench::cluster::spread::Part;
 use crate::bench::http::Client;
 use crate::children;
 
-/// Number of permanent repositories, enough for every node to have some.
+/// Number of permanent repositories, which exist for the whole test. It is enough for every node to own some.
 const PERMANENT: usize = 12;
 /// Number of lines in a file that is large enough for nodes to forward it in several parts.
 const LARGE_LINES: usize = 60_000;

@@ -79,7 +79,7 @@ pub(crate) struct Killed {
     pub(crate) owned: f64,
     /// Seconds from the reassignment until every shard was searchable again.
     pub(crate) served: f64,
-    /// Bytes restored during `served`.
+    /// Bytes restored from cold storage during the recovery.
     pub(crate) bytes: u64,
     /// Index size of the shard that holds the whole corpus as one repository.
     pub(crate) large_bytes: u64,

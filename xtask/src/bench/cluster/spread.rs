@@ -11,9 +11,9 @@ use crate::bench::corpus::Corpus;
 use crate::bench::imports;
 
 const AT_LEAST: usize = 100;
-/// A repository above this fraction (1/n) of the corpus is split, if it has subfolders.
+/// A repository larger than the corpus divided by this number is split, if it has subfolders.
 const LARGEST_PART: u64 = 50;
-/// A folder below this fraction (1/n) of the corpus does not become a separate repository.
+/// A folder smaller than the corpus divided by this number does not become a separate repository.
 const SMALLEST_PART: u64 = 1000;
 /// Largest file that the benchmark reads from a repository, in bytes.
 const MAX_READ_BYTES: u64 = 16 << 10;

@@ -152,7 +152,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Returns the commits of `git log -G` for each sampled word of each repository, and its processor time for one word.
+/// Returns the commits that `git log -G` finds, by repository and sampled word, and git's processor time for one word.
 fn ask_git(samples: &[Sample]) -> Result<(Vec<Vec<BTreeSet<String>>>, Duration)> {
     let section = children::section("running git log -G");
     let (mut expected, mut time) = (Vec::new(), Duration::ZERO);

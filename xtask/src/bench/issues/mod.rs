@@ -133,7 +133,7 @@ fn until(every: Duration, mut holds: impl FnMut() -> Result<bool>) -> Result<()>
     Ok(())
 }
 
-/// Returns the number of issues. Facets count all of them, whereas `count:all` would return them.
+/// Counts all issues with a facet, because `count:all` would transfer every issue.
 fn all(client: &Client) -> Result<u64> {
     found(client, &[("q", "type:issue"), ("pageSize", "1"), ("facets", "true")])
 }

@@ -27,7 +27,7 @@ use crate::{children, paths};
 /// The project's own questions, relative to the workspace.
 const OWN_QUESTIONS: &str = "benches/questions";
 const INDEXING_DEADLINE: Duration = Duration::from_secs(3600);
-/// Timed passes over the kernel questions, after one pass that warms the page cache.
+/// Number of timed passes over the questions about Linux, after one pass that warms the page cache.
 const TIMED_PASSES: usize = 3;
 
 #[derive(clap::Args)]
