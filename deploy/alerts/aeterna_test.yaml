@@ -324,7 +324,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "Private repositories of 2 connected forges are hidden"
-              description: "The forge has not told for too long who may read them. Only the administrator token finds them."
+              description: "Their read permissions could not be refreshed from the forge in time. Only the administrator token finds them."
               runbook_url: https://github.com/aeterna/aeterna/blob/main/docs/alerts.md#aeternaforgepermissionsoutdated
   - name: AeternaForgePermissionsOutdated does not fire
     interval: 1m

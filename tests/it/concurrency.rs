@@ -274,7 +274,7 @@ fn slow_readers_block_no_search_and_share_a_memory_limit() {
         .contains("event: done")
     {
         let length = last.read(&mut part).unwrap();
-        assert!(length > 0, "the answer was broken off");
+        assert!(length > 0, "the response was interrupted");
         read.extend_from_slice(&part[..length]);
     }
     assert!(read.len() > whole.body.len());

@@ -38,7 +38,7 @@ fn folders_of_something_else_are_refused_by_name() {
         let path = data.path().join(file);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(&path, "{\"mine\": true}").unwrap();
-        refused(data.path(), &[], &[folder, "belongs to something else", "--data"]);
+        refused(data.path(), &[], &[folder, "contains unrelated files", "--data"]);
         assert_eq!(fs::read_to_string(&path).unwrap(), "{\"mine\": true}", "{file}");
         assert_eq!(fs::read_dir(data.path()).unwrap().count(), 1, "{file}");
     }

@@ -249,7 +249,7 @@ fn a_cursor_of_other_results_is_refused() {
     assert_eq!(server.cli(&["repo", "sync", "owner/shop", "--wait"]).code, 0);
     assert!(next("needle").unwrap_err().contains("have changed"));
     let wrong = agent.call("search", &json!({"query": "needle", "cursor": "x"}));
-    assert!(wrong.unwrap_err().contains("is no cursor"));
+    assert!(wrong.unwrap_err().contains("is not a valid cursor"));
 }
 
 #[test]

@@ -257,9 +257,11 @@ fn a_terminal_shows_related_results_and_prefers_the_phrase() {
 
     let phrase = on_terminal(&server, "return nil, ErrGone");
     let expected = "owner/clock:lease.go\n2:\treturn nil, ErrGone\n\
-        these lines have the whole text; ";
+        showing exact phrase matches; ";
     assert!(phrase.stdout.starts_with(expected), "{phrase:?}");
-    assert!(phrase.stdout.ends_with("2 files have its words: return AND nil, AND ErrGone\n"));
+    assert!(
+        phrase.stdout.ends_with("2 files contain all the words: return AND nil, AND ErrGone\n")
+    );
     let piped = server.cli(&["search", "return nil, ErrGone"]).stdout;
     assert!(piped.contains("apart.go") && piped.contains("return 1"), "{piped}");
 }

@@ -381,7 +381,8 @@ fn nodes_of_a_cluster_cache_their_parts() {
         assert_eq!(found["results"].as_array().unwrap().len(), left.min(50));
         assert_eq!(found, page_of(&cluster, (removed + 1) % 3, "&pageSize=50"));
     }
-    let went_on = |node| cluster.log(node).contains("more is wanted than a cached page has");
+    let went_on =
+        |node| cluster.log(node).contains("the request needs more results than are cached");
     assert!((0..3).any(went_on));
 }
 

@@ -58,10 +58,7 @@ fn qualifiers_that_match_nothing_are_named() {
     for (query, message) in [
         ("repo:other/click getUser", "no repository `other/click`; did you mean `owner/click`?"),
         ("repo:clikc getUser", "no repository `clikc`; did you mean `owner/click`?"),
-        (
-            "repo:zookeeper getUser",
-            "no repository `zookeeper`; `type:repo` lists those that there are",
-        ),
+        ("repo:zookeeper getUser", "no repository `zookeeper`; `type:repo` lists all repositories"),
         ("org:ownr getUser", "no organisation `ownr`; did you mean `owner`?"),
         ("rev:mian getUser", "no branch or tag `mian`; did you mean `main`?"),
         ("lang:cobol getUser", "no file is in the language `cobol`"),

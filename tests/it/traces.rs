@@ -163,7 +163,7 @@ fn a_log_line_about_a_failure_leads_to_its_trace_which_has_the_reason() {
     assert_eq!(sync().code, 2);
 
     for (message, work, failing) in [
-        ("an upload failed; it is tried again", "upload", "call to cold storage"),
+        ("an upload failed and will be retried", "upload", "call to cold storage"),
         ("a job failed", "sync", "fetch"),
     ] {
         let line = || -> Option<Value> {

@@ -4,7 +4,7 @@ use super::prefix::Prefix;
 
 #[derive(Debug, thiserror::Error)]
 pub enum CredentialError {
-    #[error("no credential {0}; `aeterna credential list` shows those that exist")]
+    #[error("no credential {0}; `aeterna credential list` shows all credentials")]
     NotFound(String),
     #[error(
         "{0} has a credential; replace its secret with `aeterna credential rotate {0}`, or remove it first"

@@ -18,7 +18,7 @@ pub enum ConsensusError {
     Folder { path: PathBuf, source: io::Error },
     #[error(
         "the log of the Raft group, {}, cannot be opened: {reason}. If another process of this node \
-         runs, stop it; if the file is damaged, move it away: the node then joins the group anew, \
+         runs, stop it; if the file is damaged, move it away: the node then rejoins the group, \
          under another Raft id, as long as a majority of the voters is healthy",
         path.display()
     )]

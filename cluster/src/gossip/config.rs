@@ -39,8 +39,8 @@ pub struct GossipConfig {
 pub enum GossipError {
     /// Without a key, anyone on the network could send gossip to this node.
     #[error(
-        "gossip on {listen} (known to others as {advertise}) leaves this machine and needs a \
-         cluster key; give all nodes the same one, such as from `openssl rand -base64 32`"
+        "gossip on {listen} (known to others as {advertise}) is not limited to loopback, so it needs a \
+         cluster key; give all nodes the same key, for example from `openssl rand -base64 32`"
     )]
     NoKey { listen: SocketAddr, advertise: SocketAddr },
     #[error("cannot listen for gossip on {listen}/UDP")]

@@ -367,7 +367,7 @@ pub enum RepoCommand {
     NotIndexed {
         /// Name, id or URL.
         repository: String,
-        /// List instead the changes whose lines `type:diff` cannot find, newest first.
+        /// Instead of files, list the changes that `type:diff` cannot search, newest first.
         #[arg(long)]
         history: bool,
     },

@@ -123,7 +123,7 @@ async fn find(client: &Client, which: &str) -> Result<Connection, CommandError> 
     list.connections.into_iter().find(is_meant).ok_or_else(|| {
         let which = printable(which.as_bytes());
         CommandError::Other(format!(
-            "no connection {which}; `aeterna connect list` shows those that exist"
+            "no connection {which}; `aeterna connect list` shows all connections"
         ))
     })
 }

@@ -112,7 +112,7 @@ async fn find(client: &Client, which: &str) -> Result<Credential, CommandError> 
             one.id, one.kind, other.id, other.kind
         ))),
         (None, _) => Err(CommandError::Other(format!(
-            "no credential {which}; `aeterna credential list` shows those that exist"
+            "no credential {which}; `aeterna credential list` shows all credentials"
         ))),
     }
 }

@@ -119,7 +119,7 @@ fn describe_recovery(recovering: &PreparedRecovery) -> String {
         ),
         MapSource::Nothing => writeln!(
             text,
-            "shard map: nobody has one. All shards are reassigned when nodes join; pins \
+            "shard map: no copy was found. All shards are reassigned when nodes join; pins \
              and capacities of nodes that do not return are lost."
         ),
     };

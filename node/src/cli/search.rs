@@ -219,7 +219,7 @@ impl Search<'_> {
                 if files != count {
                     let (files, apart) = (total(files), printable(apart.as_bytes()));
                     eprintln!(
-                        "these lines have the whole text; {files} files have its words: {apart}"
+                        "showing exact phrase matches; {files} files contain all the words: {apart}"
                     );
                 }
             }

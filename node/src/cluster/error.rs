@@ -20,14 +20,14 @@ pub enum OperationError {
     )]
     ShardsRestoring(usize),
     #[error(
-        "no other node could take what {0} owns; start another one, or stop this one without draining it"
+        "no other node can take over the shards of {0}; start another node, or stop this one without draining it"
     )]
     NobodyTakesOver(NodeName),
     #[error("{0} is alive and would join again; stop it first")]
     NodeAlive(NodeName),
     #[error("{0}")]
     Refused(Refusal),
-    #[error("the cluster cannot agree on anything now: {0}; try again in a moment")]
+    #[error("the cluster cannot commit changes at the moment: {0}; try again in a moment")]
     NoLeader(ProposeFailure),
 }
 

@@ -311,11 +311,11 @@ impl Cluster {
                 return "the node has no shard map yet, and has just started".to_owned();
             }
             format!(
-                "there is no shard map yet: cold storage is that of the cluster {cluster}, which {founder_name} \
-                 began at {}, and no node that has its map has been heard of; if this is to be one of that \
-                 cluster, start the others and name them in `cluster.join`; if it is another one, give it a \
-                 bucket or `cold_storage.prefix` of its own, a database of its own, and empty disks. A map \
-                 that was kept from before the start would do, but {}",
+                "there is no shard map yet: cold storage belongs to cluster {cluster}, which {founder_name} \
+                 created at {}, and no node with that cluster's map has been seen. To join that cluster, \
+                 start its other nodes and list them in `cluster.join`. To create a new cluster, use a \
+                 separate bucket or `cold_storage.prefix`, a separate database, and empty disks. The saved \
+                 shard map cannot be used: {}",
                 time_of(*made_at),
                 self.saved_map_error.as_deref().unwrap_or("it is empty")
             )

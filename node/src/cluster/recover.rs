@@ -388,7 +388,7 @@ pub enum RecoverRefusal {
         "this node knows no voter of the Raft group; ask one of the nodes that `aeterna cluster status` calls voters"
     )]
     NoVoters,
-    #[error("{name} is no voter of the Raft group; voters are {voters}")]
+    #[error("{name} is not a voter of the Raft group; the voters are {voters}")]
     NoVoter {
         /// The node name from the request, truncated.
         name: String,

@@ -41,7 +41,7 @@ pub async fn wait_for_restore(
                  `aeterna cluster recover` on one node"
             ),
             Err(StartError::Cold(error @ ColdError::Unavailable { .. })) => {
-                format!("cold storage, which says which cluster this is: {error}")
+                format!("cold storage, to read the cluster id: {error}")
             }
             Err(StartError::Catalog(error)) if error.is_unavailable() => {
                 format!("the database: {error}")

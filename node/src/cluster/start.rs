@@ -61,7 +61,8 @@ pub enum StartError {
     #[error("cold storage: {0}")]
     Cold(#[from] ColdError),
     #[error(
-        "this node's data is of cluster {disk}, cold storage is of {cold}: give it the cold storage of its cluster, or an empty data folder"
+        "this node's data belongs to cluster {disk}, but cold storage belongs to cluster {cold}; configure the cold \
+         storage of the node's cluster, or use an empty data folder"
     )]
     OtherCluster { disk: Uuid, cold: Uuid },
     #[error(
@@ -362,7 +363,7 @@ async fn claim_with_retries(
     loop {
         match cold.claim(mine).await {
             Err(error @ ColdError::Unavailable { .. }) => {
-                let what = format!("cold storage, which says which cluster this is: {error}");
+                let what = format!("cold storage, to read the cluster id: {error}");
                 starting.waits_for(what);
                 tokio::time::sleep(RETRY).await;
             }

@@ -228,8 +228,8 @@ fn no_leader_warning(nodes: &[Node], raft: &Raft) -> String {
 fn lost_disk_warning(raft: &Raft) -> Option<String> {
     (!raft.lost_voters.is_empty()).then(|| {
         format!(
-            "{}: the disk is lost that votes in the Raft group; another node gets the vote, and until then no other \
-             voter's disk may be lost",
+            "{}: this Raft voter has lost its disk; until another node replaces it as a voter, no other voter \
+             must lose its disk",
             raft.lost_voters.join(", ")
         )
     })
@@ -400,7 +400,7 @@ impl Cluster {
         };
         for (state, what) in [
             ("suspected", "are owned by nodes that are slow to answer or gone"),
-            ("read-only", "are searched and not indexed until the database answers their owners"),
+            ("read-only", "are read-only until their owners can reach the database"),
             ("serving", "have fewer copies than `cluster.replicas` says"),
         ] {
             match of(&[state]) {

@@ -92,7 +92,7 @@ impl FirstPages {
             }
             return Ok(answer.response);
         }
-        tracing::debug!(had = sent, "more is wanted than a cached page has");
+        tracing::debug!(had = sent, "the request needs more results than are cached");
         let request = SearchRequest {
             cursor: Some(pinned),
             // The search repeats the results that were already sent, so it must return more than

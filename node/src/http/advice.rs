@@ -130,7 +130,7 @@ impl Advisor<'_> {
                 let names = self.repositories(|one| vec![one.repository]);
                 let near = nearest_repository(name, &names);
                 let hint = near.map_or_else(
-                    || "`type:repo` lists those that there are".to_owned(),
+                    || "`type:repo` lists all repositories".to_owned(),
                     |near| format!("did you mean `{near}`?"),
                 );
                 (format!("no repository `{name}`; {hint}"), near.map(|near| format!("repo:{near}")))

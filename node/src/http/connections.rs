@@ -41,7 +41,7 @@ async fn find(
     let id = Uuid::parse_str(which).ok();
     all.into_iter().find(|one| Some(one.id) == id).ok_or_else(|| {
         let detail =
-            "there is no connection with this id; `aeterna connect list` shows those that exist";
+            "there is no connection with this id; `aeterna connect list` shows all connections";
         Problem::new(StatusCode::NOT_FOUND, "connection-not-found", detail)
     })
 }

@@ -121,7 +121,7 @@ async fn readiness(state: &AppState) -> Result<Ready, Problem> {
             return Err(not_ready("the catalog does not answer; the log says why".to_owned()));
         }
         Some(cluster) if !cluster.has_complete_routing() => {
-            return Err(not_ready("the node has not heard of all owners of shards yet".to_owned()));
+            return Err(not_ready("the node has not discovered all shard owners yet".to_owned()));
         }
         _ => {}
     }
@@ -222,7 +222,7 @@ pub async fn stop_by(peer: Option<Extension<Peer>>, stop: &Stop) -> Result<Statu
         ));
     }
     stop.begin();
-    tracing::info!("stopping, as asked by a call");
+    tracing::info!("stopping on an API request");
     stop.drained.cancelled().await;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -93,7 +93,7 @@ impl InProcess {
         let retry_after_seconds = retry_after.and_then(|value| value.to_str().ok()?.parse().ok());
         let body = to_bytes(response.into_body(), MAX_ANSWER).await.map_err(|error| {
             tracing::warn!(%error, "cannot read an API response");
-            Problem::unavailable("answer-broken-off", "the answer was broken off; try again")
+            Problem::unavailable("answer-broken-off", "the response was interrupted; try again")
         })?;
         if is_problem {
             // The response was forwarded from the shard's owner, so it has no `Problem` extension.

@@ -197,8 +197,7 @@ pub async fn revoke(
 ) -> Result<StatusCode, Problem> {
     let (caller, id) = (&by.caller, id_of(&id)?);
     let not_found = || {
-        let detail =
-            "you have no token with this id; `aeterna token list` shows those that you have";
+        let detail = "you have no token with this id; `aeterna token list` shows your tokens";
         Problem::new(StatusCode::NOT_FOUND, "token-not-found", detail)
     };
     let record = state.manager.catalog().token(id).await.map_err(ManagerError::from)?;

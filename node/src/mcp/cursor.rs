@@ -47,7 +47,7 @@ impl FromStr for Cursor {
                 Ok(Self { results, rows, digest, is_for_one_file })
             }
             _ => Err(Failure(format!(
-                "`{text}` is no cursor: copy it from the previous answer, or leave it out"
+                "`{text}` is not a valid cursor: copy it from the previous response, or omit it"
             ))),
         }
     }

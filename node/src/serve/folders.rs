@@ -29,8 +29,8 @@ const LOCK_WAIT: Duration = Duration::from_secs(3);
 pub enum FolderError {
     /// The folder has no marker file, and contains files of another program.
     #[error(
-        "{path} belongs to something else: it has {found}; choose another with {setting}, or create an empty file \
-         {mark} if this server is to use it as well"
+        "{path} contains unrelated files: {found}; choose another folder with {setting}, or create an empty file \
+         {mark} to let this server share the folder"
     )]
     Foreign {
         path: PathBuf,

@@ -298,7 +298,7 @@ impl Catalog {
             }
             count_change!(self, tx, id.0);
             let to = (Stage::Archiving, Stage::Archived);
-            record_transition!(self, tx, id.0, to, (None, "it is in cold storage"));
+            record_transition!(self, tx, id.0, to, (None, "archived to cold storage"));
         });
         Ok(true)
     }

@@ -445,7 +445,7 @@ impl Catalog {
             if let Some(before) = staged!(tx, id.0).filter(|one| one.state == State::Indexing) {
                 let after = StageColumns { state: State::Ready, ..before };
                 let stages = (before.stage(), after.stage());
-                record_transition!(self, tx, id.0, stages, (None, "it was indexed"));
+                record_transition!(self, tx, id.0, stages, (None, "indexing finished"));
                 sqlx::query(
                     "UPDATE codesearch_archives SET phase = 'restored', changed_at = $2 \
                      WHERE repository_id = $1 AND phase = 'restoring'",

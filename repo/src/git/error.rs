@@ -30,8 +30,8 @@ pub enum GitError {
     #[error("repositories of this machine may not be added here; give an https:// or ssh:// URL")]
     LocalPathNotAllowed,
     #[error(
-        "the URL of {host} holds a password or token, which would be stored and shown; give it without, and the \
-         secret to `aeterna credential add {host}`"
+        "the URL of {host} contains a password or token, which would be stored and shown; remove it from the URL, \
+         and store it with `aeterna credential add {host}`"
     )]
     UrlHasPassword {
         /// Host of the URL, with its port unless that is the protocol's default.
@@ -72,7 +72,7 @@ pub enum GitError {
     Cancelled,
     #[error("fetching {location} failed: {detail}")]
     Fetch { location: String, detail: String },
-    #[error("the mirror {path} cannot be read ({detail}); it is fetched anew")]
+    #[error("the mirror {path} cannot be read ({detail}); it will be cloned again")]
     Mirror { path: PathBuf, detail: String },
     #[error("git cannot make or read the bundle {path}: {detail}")]
     Bundle {

@@ -39,7 +39,7 @@ impl Operations<'_> {
         let why = "requested";
         match self.manager.inner.archive(id, self.by, why).await? {
             Some(Stage::Archiving) => {
-                let message = self.event_text("archiving was asked for");
+                let message = self.event_text("archiving was requested");
                 self.manager.inner.event(id, EventKind::Queued, &message).await;
                 Ok(())
             }
@@ -61,7 +61,7 @@ impl Operations<'_> {
         let why = "requested";
         if inner.catalog_of(id)?.request_restore(id, self.by, why).await? == Some(Stage::Restoring)
         {
-            let message = self.event_text("restoring was asked for");
+            let message = self.event_text("a restore was requested");
             inner.event(id, EventKind::Queued, &message).await;
         }
         let record = self.existing(id).await?;

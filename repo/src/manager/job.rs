@@ -89,13 +89,13 @@ async fn index(
         inner.visibility.hide(&record.repository.tenant, id);
         return Ok(inner.catalog_of(id)?.request_job(id, JobKind::Remove).await?);
     };
-    inner.set_state(id, State::Cloning, "it is being fetched").await?;
+    inner.set_state(id, State::Cloning, "fetching started").await?;
     restore_mirror(inner, (id, archive.as_ref()), cancel).await?;
     if archive.as_ref().is_some_and(|archive| archive.phase == ArchivePhase::Restoring) {
         // Index the archived contents first, as the remote may be slow or gone.
-        let message = "it is indexed as it was archived, and then fetched";
+        let message = "indexing the archived contents before fetching";
         index_mirror(inner, (id, &wanted), message, cancel).await?;
-        inner.set_state(id, State::Cloning, "it is being fetched").await?;
+        inner.set_state(id, State::Cloning, "fetching started").await?;
     }
     let is_lost = record.repository.indexed_at.is_some() && !inner.mirror_path(id).exists();
     let fetched = match fetch(inner, &record, job.kind, cancel).await {
@@ -171,7 +171,7 @@ async fn index_fetched(
     cancel: &Arc<AtomicBool>,
 ) -> Result<(), ManagerError> {
     let id = job.repository;
-    inner.set_state(id, State::Indexing, "it is being indexed").await?;
+    inner.set_state(id, State::Indexing, "indexing started").await?;
     let Some(record) = inner.catalog.record(id).await? else { return Ok(()) };
     let started = Instant::now();
     let outcome = apply(inner, (&record, wanted), fetched, job.kind, cancel).await?;
@@ -187,7 +187,7 @@ async fn index_fetched(
     inner.event(id, EventKind::Indexed, &summary(&outcome)).await;
     wanted.check(&outcome.revisions)?;
     if let Some(of) = wanted.grows_to(outcome.part) {
-        let message = format!("it is too large for one shard: it is indexed in {of} parts");
+        let message = format!("too large for one shard; indexing in {of} parts");
         inner.event(id, EventKind::Notice, &message).await;
     }
     let parts = inner.parts_of(&record, outcome.part, (job.kind, &outcome.revisions));

@@ -286,12 +286,12 @@ impl<'a> Operations<'a> {
 
     /// Requests a fetch and the indexing of changes. Repeated requests result in one job.
     pub async fn sync(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        self.request(id, JobKind::Sync, "a sync was asked for").await
+        self.request(id, JobKind::Sync, "a sync was requested").await
     }
 
     /// Requests a fetch and a full reindex. The old contents stay searchable until the reindex is done.
     pub async fn reindex(&self, id: RepositoryId) -> Result<(), ManagerError> {
-        self.request(id, JobKind::Reindex, "a new indexing was asked for").await
+        self.request(id, JobKind::Reindex, "reindexing was requested").await
     }
 
     async fn request(

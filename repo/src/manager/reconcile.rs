@@ -84,7 +84,7 @@ async fn check_catalog(inner: &Inner) -> Result<(), ManagerError> {
             continue;
         }
         let reason = format!(
-            "the database knows none of its {} repositories; check `database_url`, or start anew in another folder",
+            "the database knows none of its {} repositories; check `database_url`, or use an empty data folder",
             held.len()
         );
         let (path, source) = (path.clone(), std::io::Error::other(reason));

@@ -82,7 +82,7 @@ async fn archive_idle(inner: &Inner) -> Result<(), ManagerError> {
                 if since(idle).is_some_and(|since| one.last <= since) {
                     let why = format!("nobody has used it for {idle} days");
                     inner.archive(one.id, None, &why).await?;
-                    let message = format!("it is being archived: {why}");
+                    let message = format!("archiving started: {why}");
                     inner.event(one.id, EventKind::Queued, &message).await;
                 }
             }

@@ -78,7 +78,7 @@ fn handle_result(
         Ok(_) => {}
         Err(error) if error.is_fenced() => backend.fenced(held.shard, &error),
         Err(error) => {
-            tracing::warn!(shard = held.shard, %error, "an upload failed; it is tried again");
+            tracing::warn!(shard = held.shard, %error, "an upload failed and will be retried");
             spans::failed(&tracing::Span::current(), &error);
             held.upload_failed(error.to_string(), &shards.config);
         }

@@ -82,7 +82,7 @@ fn nodes_answer_and_restore_while_the_database_is_away() {
     let status = cluster.get(via, "/api/v1/cluster").json();
     assert_eq!(status["status"], "yellow", "{status}");
     let reasons = status["reasons"].to_string();
-    assert!(reasons.contains("until the database answers their owners"), "{reasons}");
+    assert!(reasons.contains("until their owners can reach the database"), "{reasons}");
     let last = status.get("lastFailure").map(ToString::to_string).unwrap_or_default();
     assert!(!last.contains("Activate"), "that it waits is no failure: {last}");
 

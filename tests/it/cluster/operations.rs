@@ -218,7 +218,7 @@ fn a_node_is_drained_stopped_and_forgotten() {
     let drained = code_search(&cluster, 0, &["node", "drain", "node-2"]);
     assert_eq!(drained.code, 0, "{drained:?}");
     let last = code_search(&cluster, 0, &["node", "drain", "node-1"]);
-    refused(&last, "no other node could take what node-1 owns");
+    refused(&last, "no other node can take over the shards of node-1");
     refused(&code_search(&cluster, 0, &["node", "drain", "node-3"]), "there is no node `node-3`");
     assert_eq!(found(&cluster.search(1, QUERY, "").json()), found(&before));
 }

@@ -90,7 +90,7 @@ fn one_survivor_of_three_voters_recovers_the_cluster() {
     assert!(status.stdout.contains("no shard changes its owner"), "{status:?}");
     let pinned = cluster.cli(survivor, &["code-search", "shard", "pin", "1", "node-1"]);
     assert_eq!(pinned.code, 2, "{pinned:?}");
-    assert!(pinned.stderr.contains("cannot agree on anything now"), "{pinned:?}");
+    assert!(pinned.stderr.contains("cannot commit changes"), "{pinned:?}");
     let balanced = cluster.cli(survivor, &["code-search", "shard", "rebalance"]);
     assert_eq!(balanced.code, 2, "{balanced:?}");
     assert!(balanced.stderr.contains("shards are not served yet"), "{balanced:?}");
@@ -139,7 +139,7 @@ fn a_cluster_is_recovered_from_no_disk_at_all() {
     }
     let done = recover(&cluster, 2, &["--yes"]);
     assert_eq!(done.code, 0, "{done:?}");
-    assert!(done.stdout.contains("nobody has one"), "{done:?}");
+    assert!(done.stdout.contains("no copy was found"), "{done:?}");
     drop(cluster);
     is_whole_again(path, &before);
 }
@@ -174,7 +174,7 @@ fn a_running_node_recovers_the_cluster_when_the_lost_voters_are_named() {
     for (flags, why) in [
         (&["--lost", "node-1", "--lost", "node-2", "--lost", "node-3"][..], "node-1 still runs"),
         (&["--lost", "node-2"], "node-3 does not answer either"),
-        (&["--lost", "node-2", "--lost", "node-4"], "node-4 is no voter"),
+        (&["--lost", "node-2", "--lost", "node-4"], "node-4 is not a voter"),
     ] {
         let refused = recover(&cluster, flags);
         assert_eq!(refused.code, 2, "{refused:?}");

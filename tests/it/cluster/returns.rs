@@ -42,7 +42,7 @@ fn a_node_comes_back_with_its_old_disk_and_then_with_an_empty_one() {
             cluster.wait_for(via, "missed", |status| {
                 status["status"] == "yellow"
                     && status["raft"]["lostVoters"] == json!([cluster.nodes[gone].name])
-                    && status["reasons"].to_string().contains("the disk is lost that votes")
+                    && status["reasons"].to_string().contains("Raft voter has lost its disk")
             });
             cluster.wait_for(via, "replaced", |status| {
                 status["raft"]["lostVoters"] == json!([])
@@ -203,7 +203,7 @@ fn a_second_cluster_on_the_same_cold_storage_says_so_and_changes_nothing() {
     let extra_node = ExtraNode::start(&cluster, 0, &settings);
     let http = extra_node.facts()["address"].as_str().unwrap().parse().unwrap();
     let why = format!(
-        "cold storage is that of the cluster {}, which node-1 began at",
+        "cold storage belongs to cluster {}, which node-1 created at",
         before["clusterId"].as_str().unwrap()
     );
     cluster.wait_until("told", || {
@@ -257,7 +257,7 @@ fn disks_keys_and_names_that_do_not_fit_are_refused_at_the_start() {
     let cold = founded.data(0).parent().unwrap().join("cold");
     let ran = start(&cluster, &format!("cold_storage.path={}", cold.display()));
     assert_eq!(ran.code, 2, "{ran:?}");
-    assert!(ran.stderr.contains("this node's data is of cluster"), "{ran:?}");
+    assert!(ran.stderr.contains("this node's data belongs to cluster"), "{ran:?}");
 
     cluster.start_again(1);
     let status = cluster.settled(0, 2);

@@ -47,7 +47,7 @@ fn a_node_that_waits_for_cold_storage_says_so_and_stops_when_it_is_asked_to() {
     for signal in ["-TERM", "call"] {
         let mut extra_node = ExtraNode::begin(&cluster, 0, &settings, ("some", "one"));
         let get = |path: &str| Request::new("GET", path).try_send(http);
-        let waits = "waits for cold storage, which says which cluster this is";
+        let waits = "waits for cold storage, to read the cluster id";
         cluster.wait_until("waiting", || {
             get("/readyz").is_ok_and(|ready| ready.status == 503 && ready.text().contains(waits))
         });

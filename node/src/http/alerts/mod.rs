@@ -60,7 +60,7 @@ fn check_may_change(caller: &Caller) -> Result<(), Problem> {
 }
 
 fn not_found() -> Problem {
-    let detail = "you have no such alert; `aeterna alert list` shows those that you have";
+    let detail = "you have no such alert; `aeterna alert list` shows your alerts";
     Problem::new(StatusCode::NOT_FOUND, "alert-not-found", detail)
 }
 

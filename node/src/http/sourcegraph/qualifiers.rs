@@ -84,7 +84,7 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
         ("count", "all") => Ok(Meaning::Count(Count::All)),
         ("count" | "max", _) => match value.parse() {
             Ok(count) if count > 0 => Ok(Meaning::Count(Count::Matches(count))),
-            _ => Err(format!("`count:` is a number from 1 on or `all`, not `{value}`")),
+            _ => Err(format!("`count:` must be a positive number or `all`, not `{value}`")),
         },
         ("archived" | "fork", "yes" | "no" | "only") => Ok(filter(format!("{name}:{lower}"))),
         ("archived" | "fork", _) => {
