@@ -2,6 +2,7 @@
 
 mod database;
 mod departures;
+mod forges;
 mod forwards;
 mod operations;
 mod recovery;

@@ -1,0 +1,61 @@
+//! Tests of forges that are connected to a cluster.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use crate::credentials::{PLAIN, SECRETS, add_password};
+use crate::forges::{Forge, succeeded};
+use crate::harness::Cluster;
+
+/// Returns a repository with its own clone URL, because repositories with the same URL are added only once.
+fn repository(forge: &Forge, id: u32) -> Value {
+    let folder = format!("app{id}.git");
+    let work_tree = forge.git.path();
+    std::os::unix::fs::symlink(work_tree.join(".git"), work_tree.with_file_name(&folder)).unwrap();
+    let mut repository = forge.repository(id, &format!("acme/app{id}"));
+    repository["clone_url"] = json!(forge.host.url(&folder));
+    repository
+}
+
+#[test]
+fn each_node_adds_the_repositories_of_its_shards() {
+    let forge = Forge::start();
+    let all: Vec<Value> = (1..=6).map(|id| repository(&forge, id)).collect();
+    forge.has(&all);
+    let cluster = Cluster::start(2, &[PLAIN, "rebalance.auto=false"]);
+    cluster.settled(0, 2);
+
+    // The initial placement varies, so assign even shards to one node and odd shards to the other. The names of the
+    // repositories hash to both kinds.
+    for shard in 0..12 {
+        let name = cluster.nodes[shard % 2].name.as_str();
+        let target = format!("/api/v1/cluster/shards/{shard}");
+        let is_placed = |via: usize| {
+            let about = cluster.get(via, &target).json();
+            about["owner"] == name && about["state"] == "serving"
+        };
+        if cluster.get(0, &target).json()["owner"] != name {
+            succeeded(&cluster.cli(0, &["shard", "move", &shard.to_string(), name]));
+        }
+        cluster.wait_until("moved", || is_placed(0) && is_placed(1));
+    }
+
+    let host = forge.host.name();
+    succeeded(&add_password(cluster.client(0, &["credential", "add", &host]), SECRETS[0]));
+    // The other node may have cached the empty list of credentials.
+    cluster.wait_until("shared", || cluster.cli(1, &["credential", "list"]).stdout.contains(&host));
+    let connected = cluster.cli(0, &["connect", &forge.url(), "--wait"]);
+    assert!(succeeded(&connected).contains("6 of 6 added"), "{connected:?}");
+
+    let names: Vec<String> = (1..=6).map(|id| format!("acme/app{id}")).collect();
+    for name in &names {
+        let is_found = |via: usize| {
+            let answer = cluster.search(via, &format!("plan repo:{name}"), "").json();
+            answer["results"][0]["repository"] == name.as_str()
+        };
+        cluster.wait_until("searchable", || is_found(0) && is_found(1));
+    }
+    let owners: BTreeSet<usize> = names.iter().map(|name| cluster.owner_of(0, name)).collect();
+    assert_eq!(owners, BTreeSet::from([0, 1]));
+}
