@@ -19,18 +19,18 @@ pub(crate) struct Cursor {
 }
 
 /// Moves `cursor` to another position in the same results, such as that of a [`Ranked`](super::Ranked). Returns `None`
-/// if the text is no cursor.
+/// if the text is not a cursor.
 pub fn cursor_at(cursor: &str, window: u64, within: u64) -> Option<String> {
     Some(Cursor { window, within, ..Cursor::decode(cursor)? }.encode())
 }
 
-/// Returns the position of a cursor, `window` and `within`, or `None` if the text is no cursor.
+/// Returns the position of a cursor, `window` and `within`, or `None` if the text is not a cursor.
 pub fn place_of(cursor: &str) -> Option<(u64, u64)> {
     Cursor::decode(cursor).map(|cursor| (cursor.window, cursor.within))
 }
 
 /// Returns the shards of a cursor, each with a number that identifies its state. Two copies of one state have the same
-/// number. Returns `None` if the text is no cursor.
+/// number. Returns `None` if the text is not a cursor.
 pub fn states_of(cursor: &str) -> Option<Vec<(u32, u64)>> {
     Cursor::decode(cursor).map(|cursor| cursor.shards)
 }

@@ -108,13 +108,13 @@ impl Verifier<'_> {
             let document = verified.document;
             let view = &self.segments[verified.segment as usize].view;
             self.load_whole(verified.segment, view.documents.get(document).blob)?;
-            self.count_anew(&sources, &mut disjoint)?;
+            self.count_again(&sources, &mut disjoint)?;
         }
         Ok(disjoint)
     }
 
     /// Counts the matches of all sources in ascending order, in the text that `load_whole` has loaded.
-    fn count_anew(
+    fn count_again(
         &self,
         sources: &[(usize, &AtomMatches)],
         disjoint: &mut DisjointHits,

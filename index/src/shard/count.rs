@@ -71,7 +71,7 @@ fn count_in(text: &str) -> u32 {
 fn recount(folder: &Path, text: &str) -> Result<u32, IndexError> {
     let made = (0..u32::MAX).take_while(|number| folder.join(shard_name(*number)).is_dir());
     let count = u32::try_from(made.count()).unwrap_or(u32::MAX).max(1);
-    tracing::error!(text, count, "the number of shards was damaged; it was counted anew");
+    tracing::error!(text, count, "the number of shards was damaged; it was determined again");
     write(folder, count)?;
     Ok(count)
 }

@@ -160,7 +160,7 @@ pub(super) fn without_manifest(
     folder: &Path,
     error: &IndexError,
 ) -> Result<(Manifest, Damage), IndexError> {
-    tracing::error!(%error, "a damaged manifest was set aside; its shard starts anew");
+    tracing::error!(%error, "a damaged manifest was set aside; its shard starts empty");
     let lost = repositories_of_files(folder)?;
     quarantine(folder, MANIFEST)?;
     // The time is higher than all numbers of the old manifest, which cursors and copies may still use.

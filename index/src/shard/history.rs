@@ -428,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn authors_of_before_encodings_are_read_anew() {
+    fn authors_of_before_encodings_are_read_again() {
         let folder = tempfile::tempdir().unwrap();
         let old = r#"{"number":7,"commits":{},"complete":true}"#;
         for (author, broken) in [("J\u{fffd}rgen <j@x>", true), ("Jürgen <j@x>", false)] {
