@@ -137,27 +137,44 @@ impl Bits {
         self.trim();
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = u32> + '_ {
-        self.iter_from(0)
+    pub(crate) fn iter(&self) -> Members<'_> {
+        Members { words: &self.words, next_word: 0, rest: 0 }
     }
 
     /// Iterates over the members in ascending order, without the first `skipped`.
     pub(crate) fn iter_from(&self, mut skipped: usize) -> impl Iterator<Item = u32> + '_ {
-        self.words.iter().enumerate().flat_map(move |(index, word)| {
-            let mut rest = *word;
-            if skipped > 0 {
-                let here = (rest.count_ones() as usize).min(skipped);
-                skipped -= here;
-                (0..here).for_each(|_| rest &= rest - 1);
+        let mut members = self.iter();
+        for count in self.words.iter().map(|word| word.count_ones() as usize) {
+            if skipped <= count {
+                break;
             }
-            std::iter::from_fn(move || {
-                (rest != 0).then(|| {
-                    let bit = rest.trailing_zeros();
-                    rest &= rest - 1;
-                    index as u32 * 64 + bit
-                })
-            })
-        })
+            skipped -= count;
+            members.next_word += 1;
+        }
+        members.skip(skipped)
+    }
+}
+
+/// The members of a [`Bits`] in ascending order.
+pub(crate) struct Members<'a> {
+    words: &'a [u64],
+    next_word: usize,
+    /// Bits of the previous word that were not returned yet.
+    rest: u64,
+}
+
+impl Iterator for Members<'_> {
+    type Item = u32;
+
+    #[inline]
+    fn next(&mut self) -> Option<u32> {
+        while self.rest == 0 {
+            self.rest = *self.words.get(self.next_word)?;
+            self.next_word += 1;
+        }
+        let bit = self.rest.trailing_zeros();
+        self.rest &= self.rest - 1;
+        Some((self.next_word as u32 - 1) * 64 + bit)
     }
 }
 

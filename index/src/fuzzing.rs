@@ -81,9 +81,9 @@ pub fn cursor(bytes: &[u8]) {
 /// # Panics
 /// If they do not.
 pub fn symbols(bytes: &[u8]) {
-    let read = decode_symbols(bytes);
+    let read = decode_symbols(bytes, u32::MAX);
     let is_in_order = read.is_sorted_by_key(|symbol| symbol.start);
     if is_in_order {
-        assert_eq!(decode_symbols(&encode_symbols(&read)), read);
+        assert_eq!(decode_symbols(&encode_symbols(&read), u32::MAX), read);
     }
 }

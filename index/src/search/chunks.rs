@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::line_feeds::count_line_feeds;
 use super::rank::symbol_at;
 use super::response::{Chunk, MatchRange, Position, SymbolHit};
 use super::verify::{Hit, Interrupted, SYMBOL_STEPS, Verified, Verifier};
@@ -92,9 +93,10 @@ impl Verifier<'_> {
         let candidates = &self.segments[verified.segment as usize];
         let number = candidates.view.documents.get(verified.document).blob;
         let blob = candidates.view.blobs.get(number);
-        let symbols = self.stored_symbols(verified.segment, number)?.unwrap_or_default();
         let mut chunks = Vec::new();
         let mut hits = &verified.hits[..verified.hits.len().min(options.hits)];
+        let last = hits.last().map_or(0, |hit| hit.start);
+        let symbols = self.stored_symbols(verified.segment, number, last)?;
         let mut column = Column::default();
         while !hits.is_empty() {
             let (these, rest) =
@@ -453,7 +455,7 @@ impl<'a> Cursor<'a> {
         let passed = &text[self.at..next];
         let line = line_start(passed, passed.len());
         if line > 0 {
-            self.line += memchr::memchr_iter(b'\n', &passed[..line]).count() as u32;
+            self.line += count_line_feeds(&passed[..line]);
             self.column = 0;
         }
         self.column += code_points(&passed[line..]);

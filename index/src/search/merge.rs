@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use super::line_feeds::count_line_feeds;
 use super::matches::Matches;
 use super::verify::{
     AtomMatches, Hit, Interrupted, Verified, Verifier, is_word_end, is_word_start,
@@ -102,7 +103,8 @@ impl Verifier<'_> {
         } else if sources.iter().all(|(_, found)| is_whole(found)) {
             let mut hits: Vec<Hit> =
                 sources.iter().flat_map(|(_, found)| found.hits.iter().copied()).collect();
-            hits.sort_unstable_by_key(order);
+            // A stable sort merges the ascending runs.
+            hits.sort_by_key(order);
             hits.into_iter().for_each(|hit| disjoint.push(hit, self.keep_hits));
         } else {
             let document = verified.document;
@@ -145,7 +147,7 @@ impl Verifier<'_> {
                 break;
             };
             let start = hit.start as usize;
-            line += memchr::memchr_iter(b'\n', &text[counted..start]).count() as u32;
+            line += count_line_feeds(&text[counted..start]);
             counted = start;
             hit.line = line;
             disjoint.push(hit, self.keep_hits);

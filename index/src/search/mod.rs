@@ -19,6 +19,7 @@ mod history;
 mod interruptible;
 mod key;
 mod left_out;
+mod line_feeds;
 mod matches;
 mod merge;
 mod order;

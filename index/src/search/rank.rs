@@ -50,11 +50,12 @@ impl Verifier<'_> {
         let candidates = &self.segments[verified.segment as usize];
         let document = candidates.view.documents.get(verified.document);
         let path = ScoredPath::new(candidates.view.path(verified.document));
-        let has_content = !verified.hits.is_empty();
-        let symbols = if has_content {
-            self.stored_symbols(verified.segment, document.blob)?.unwrap_or_default()
-        } else {
-            Vec::new()
+        let last_hits = self.found.iter().flatten().filter_map(|found| found.hits.last());
+        let symbols = match last_hits.map(|hit| hit.end).max() {
+            Some(end) if !verified.hits.is_empty() => {
+                self.stored_symbols(verified.segment, document.blob, end)?
+            }
+            _ => Vec::new(),
         };
         let (weights, wording) = (&self.query.weights, &self.query.wording);
         let mut score = 0.0;

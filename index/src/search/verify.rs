@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::candidates::SegmentCandidates;
 use super::compile::{Atom, Compiled, Expr, SymbolScope};
 use super::containers::Containers;
+use super::line_feeds::count_line_feeds;
 use super::matches::Matches;
 use super::pace::{Pace, Stopped};
 use super::unit_cache::{Key, UnitCache};
@@ -395,15 +396,16 @@ impl<'a> Verifier<'a> {
         Ok(bytes)
     }
 
-    /// Returns the symbols of a content, or `None` if they are not indexed yet.
+    /// Returns the symbols of a content, at least up to the offset `end`. There are none until they are indexed.
     pub(crate) fn stored_symbols(
         &self,
         segment: u32,
         blob: u32,
-    ) -> Result<Option<Vec<StoredSymbol>>, Interrupted> {
+        end: u32,
+    ) -> Result<Vec<StoredSymbol>, Interrupted> {
         match &self.segments[segment as usize].loaded.symbols {
-            Some(file) => Ok(Some(file.symbols(blob)?)),
-            None => Ok(None),
+            Some(file) => Ok(file.symbols_until(blob, end)?),
+            None => Ok(Vec::new()),
         }
     }
 
@@ -416,7 +418,7 @@ impl<'a> Verifier<'a> {
     ) -> Result<AtomMatches, Interrupted> {
         let mut found = AtomMatches::default();
         let blob = self.segments[segment as usize].view.documents.get(document).blob;
-        let Some(symbols) = self.stored_symbols(segment, blob)? else { return Ok(found) };
+        let symbols = self.stored_symbols(segment, blob, u32::MAX)?;
         let atom = &self.query.atoms[number];
         let candidates = &self.segments[segment as usize];
         let record = candidates.view.blobs.get(blob);
@@ -451,7 +453,7 @@ impl<'a> Verifier<'a> {
             let slot = self.load(segment, piece.unit)?;
             let text = self.slice(slot, segment, &piece)?;
             let at = (symbol.start - offset) as usize;
-            let lines = memchr::memchr_iter(b'\n', &text[counted.0..at]).count() as u32 + counted.1;
+            let lines = count_line_feeds(&text[counted.0..at]) + counted.1;
             counted = (at, lines);
             let end = symbol.start + symbol.length;
             let matches = match text.get(at..at + symbol.length as usize) {
@@ -546,7 +548,7 @@ impl Scan<'_> {
             if start == end && end == text.len() && !self.last && !text.is_empty() {
                 break;
             }
-            line += memchr::memchr_iter(b'\n', &text[counted..start]).count() as u32;
+            line += count_line_feeds(&text[counted..start]);
             counted = start;
             if last_line != Some(line) {
                 found.lines += 1;

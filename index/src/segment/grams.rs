@@ -207,7 +207,12 @@ pub(crate) fn write_varint(bytes: &mut Vec<u8>, mut number: u32) {
 }
 
 /// Removes a varint from the front. If it is cut short, the missing bits are zeros.
+#[inline]
 pub(crate) fn read_varint(bytes: &mut &[u8]) -> u32 {
+    if let [byte @ ..0x80, rest @ ..] = *bytes {
+        *bytes = rest;
+        return u32::from(*byte);
+    }
     let mut number = 0;
     let mut shift = 0;
     while let Some((byte, rest)) = bytes.split_first() {

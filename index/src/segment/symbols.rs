@@ -203,11 +203,12 @@ fn take_byte(bytes: &mut &[u8]) -> Option<u8> {
     Some(*first)
 }
 
-pub(crate) fn decode_symbols(mut bytes: &[u8]) -> Vec<StoredSymbol> {
-    // Each symbol takes at least four bytes.
-    let mut symbols = Vec::with_capacity(bytes.len() / 4 + 1);
-    let mut before = 0u32;
-    while !bytes.is_empty() {
+/// Decodes the symbols that start at or before `end` with their containers, and maybe some more.
+pub(crate) fn decode_symbols(mut bytes: &[u8], end: u32) -> Vec<StoredSymbol> {
+    // Each symbol takes at least four bytes, and has a name.
+    let mut symbols = Vec::with_capacity((bytes.len() / 4).min(end as usize) + 1);
+    let (mut before, mut last_container) = (0u32, 0);
+    while !bytes.is_empty() && (before <= end || symbols.len() <= last_container) {
         let start = before.saturating_add(read_varint(&mut bytes));
         let length = read_varint(&mut bytes).min(u32::MAX - start);
         let kind = take_byte(&mut bytes).unwrap_or_default();
@@ -215,6 +216,9 @@ pub(crate) fn decode_symbols(mut bytes: &[u8]) -> Vec<StoredSymbol> {
             0 => None,
             distance => u32::try_from(symbols.len() as i64 + unzigzag(distance - 1)).ok(),
         };
+        if start <= end {
+            last_container = last_container.max(container.unwrap_or(0) as usize);
+        }
         before = start;
         // A later version may have written an unknown kind. Its symbol must keep its index, which containers refer to.
         let kind = SymbolKind::from_number(kind).unwrap_or(SymbolKind::Variable);
@@ -327,7 +331,17 @@ impl SymbolFile {
     }
 
     pub(crate) fn symbols(&self, blob: u32) -> Result<Vec<StoredSymbol>, IndexError> {
-        Ok(decode_symbols(self.encoded(blob)?))
+        self.symbols_until(blob, u32::MAX)
+    }
+
+    /// Returns at least the symbols that start at or before `end`, and their containers. A generated file can have a
+    /// hundred thousand more.
+    pub(crate) fn symbols_until(
+        &self,
+        blob: u32,
+        end: u32,
+    ) -> Result<Vec<StoredSymbol>, IndexError> {
+        Ok(decode_symbols(self.encoded(blob)?, end))
     }
 
     pub(crate) fn defining(&self, name: &str) -> Result<Vec<u32>, IndexError> {
@@ -508,7 +522,8 @@ mod tests {
         };
         let symbols =
             [symbol(0, Some(2)), symbol(9, None), symbol(9, Some(0)), symbol(400, Some(2))];
-        assert_eq!(decode_symbols(&encode_symbols(&symbols)), symbols);
+        assert_eq!(decode_symbols(&encode_symbols(&symbols), u32::MAX), symbols);
+        assert_eq!(decode_symbols(&encode_symbols(&symbols), 0), symbols[..3]);
         for number in [0, 1, -1, 5, -70_000] {
             assert_eq!(unzigzag(zigzag(number)), number);
         }

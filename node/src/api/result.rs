@@ -4,12 +4,11 @@
 //! The output equals the serialisation of those types.
 
 use aeterna_index::Ticket;
-use aeterna_index::search::{
-    Chunk, FoundChange, Match, MatchKind, MatchRange, Position, SymbolHit,
+use aeterna_index::search::{FoundChange, Match, MatchKind};
+use aeterna_json::{
+    write_bytes, write_chunks, write_list, write_number, write_string, write_symbol,
 };
 use aeterna_repo::collection::is_of_documents;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use time::OffsetDateTime;
 
@@ -43,20 +42,20 @@ pub fn write_result(found: &Match, into: &mut Vec<u8>) {
         (None, MatchKind::Symbol) => "symbol",
         (None, MatchKind::Repository) => "repository",
     };
-    field(into, "{\"type\":", kind);
-    field(into, ",\"repository\":", &found.repository.name);
-    field(into, ",\"repositoryId\":", &found.repository.whole().to_string());
+    write_string(into, "{\"type\":", kind);
+    write_string(into, ",\"repository\":", &found.repository.name);
+    write_string(into, ",\"repositoryId\":", &found.repository.whole().to_string());
     match &ticket {
         Some(ticket) => write_ticket_location(ticket, into),
         None => write_place(found, into),
     }
     field(into, ",\"language\":", &found.language);
-    field(into, ",\"indexedAt\":", &time_of(OffsetDateTime::from(found.indexed_at)));
-    list(into, ",\"chunks\":[", &found.chunks, write_chunk);
+    write_string(into, ",\"indexedAt\":", &time_of(OffsetDateTime::from(found.indexed_at)));
+    write_chunks(into, ",\"chunks\":", &found.chunks);
     if found.ranges_cut {
         into.extend_from_slice(b",\"rangesCut\":true");
     }
-    number(into, b",\"matchCount\":", found.match_count);
+    write_number(into, ",\"matchCount\":", found.match_count);
     if let Some(symbol) = &found.symbol {
         into.extend_from_slice(b",\"symbol\":");
         write_symbol(into, symbol);
@@ -72,7 +71,7 @@ pub fn write_result(found: &Match, into: &mut Vec<u8>) {
             field(into, ",\"hunks\":", &hunks);
         }
     } else if !found.description.is_empty() {
-        field(into, ",\"description\":", &found.description);
+        write_string(into, ",\"description\":", &found.description);
     }
     field(into, ",\"score\":", &found.score);
     into.push(b'}');
@@ -85,16 +84,16 @@ fn ticket_of(found: &Match) -> Option<Ticket> {
 }
 
 fn write_place(found: &Match, into: &mut Vec<u8>) {
-    field(into, ",\"commit\":", &found.commit);
+    write_string(into, ",\"commit\":", &found.commit);
     field(into, ",\"branches\":", &found.branches);
-    text(into, ",\"path\":", ",\"pathBase64\":", &found.path);
-    list(into, ",\"pathRanges\":[", &found.path_ranges, |into, (start, end)| {
-        number(into, b"{\"start\":", u64::from(*start));
-        number(into, b",\"end\":", u64::from(*end));
+    write_bytes(into, ",\"path\":", ",\"pathBase64\":", &found.path);
+    write_list(into, ",\"pathRanges\":", &found.path_ranges, |into, (start, end)| {
+        write_number(into, "{\"start\":", u64::from(*start));
+        write_number(into, ",\"end\":", u64::from(*end));
         into.push(b'}');
     });
     if let Some(id) = &found.content {
-        field(into, ",\"object\":", &id.to_string());
+        write_string(into, ",\"object\":", &id.to_string());
     }
 }
 
@@ -150,78 +149,6 @@ pub fn unite_results(results: &mut Vec<Vec<u8>>) {
     results.truncate(1);
 }
 
-fn write_chunk(into: &mut Vec<u8>, chunk: &Chunk) {
-    match &chunk.decoded {
-        None => text(into, "{\"content\":", ",\"contentBase64\":", &chunk.content),
-        Some(decoded) => {
-            field(into, "{\"content\":", &decoded.text);
-            field(into, ",\"contentBase64\":", &STANDARD.encode(&chunk.content));
-            field(into, ",\"encoding\":", decoded.encoding);
-        }
-    }
-    into.extend_from_slice(b",\"start\":");
-    write_position(into, chunk.start);
-    list(into, ",\"ranges\":[", &chunk.ranges, |into, range| write_range(into, *range));
-    list(into, ",\"symbols\":[", &chunk.symbols, write_symbol);
-    if chunk.cut {
-        into.extend_from_slice(b",\"cut\":true");
-    }
-    into.push(b'}');
-}
-
-fn write_symbol(into: &mut Vec<u8>, symbol: &SymbolHit) {
-    field(into, "{\"name\":", &symbol.name);
-    field(into, ",\"kind\":", symbol.kind);
-    if let Some(container) = &symbol.container {
-        field(into, ",\"container\":", container);
-    }
-    into.extend_from_slice(b",\"range\":");
-    write_range(into, symbol.range);
-    into.push(b'}');
-}
-
-fn write_range(into: &mut Vec<u8>, range: MatchRange) {
-    into.extend_from_slice(b"{\"start\":");
-    write_position(into, range.start);
-    into.extend_from_slice(b",\"end\":");
-    write_position(into, range.end);
-    into.push(b'}');
-}
-
-fn write_position(into: &mut Vec<u8>, at: Position) {
-    number(into, b"{\"offset\":", at.offset);
-    number(into, b",\"line\":", u64::from(at.line));
-    number(into, b",\"column\":", u64::from(at.column));
-    into.push(b'}');
-}
-
-fn number(into: &mut Vec<u8>, name: &[u8], value: u64) {
-    into.extend_from_slice(name);
-    into.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
-}
-
-/// Writes bytes as the string field `name`, and also in base64 as the field `exact` if they are not UTF-8.
-fn text(into: &mut Vec<u8>, name: &str, exact: &str, bytes: &[u8]) {
-    match std::str::from_utf8(bytes) {
-        Ok(text) => field(into, name, text),
-        Err(_) => {
-            field(into, name, &String::from_utf8_lossy(bytes));
-            field(into, exact, &STANDARD.encode(bytes));
-        }
-    }
-}
-
-fn list<T>(into: &mut Vec<u8>, name: &str, values: &[T], write: impl Fn(&mut Vec<u8>, &T)) {
-    into.extend_from_slice(name.as_bytes());
-    for (index, value) in values.iter().enumerate() {
-        if index > 0 {
-            into.push(b',');
-        }
-        write(into, value);
-    }
-    into.push(b']');
-}
-
 fn field<T: Serialize + ?Sized>(into: &mut Vec<u8>, name: &str, value: &T) {
     into.extend_from_slice(name.as_bytes());
     let before = into.len();
@@ -237,7 +164,7 @@ mod tests {
     use std::sync::Arc;
     use std::time::{Duration, SystemTime};
 
-    use aeterna_index::search::Decoded;
+    use aeterna_index::search::{Chunk, Decoded, MatchRange, Position, SymbolHit};
     use aeterna_index::{ContentId, RepositoryId, RepositoryInfo};
 
     use super::*;

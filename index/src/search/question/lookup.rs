@@ -43,7 +43,11 @@ impl<'a> Lookup<'a> {
     ) -> Result<Self, IndexError> {
         let view = &segment.view;
         let documents = segment.loaded.segment.unit_documents(view);
-        let in_scope = |unit| documents.of(unit).iter().filter(|one| scope.contains(**one)).count();
+        let is_whole = scope.count() == scope.len();
+        let in_scope = |unit| match is_whole {
+            true => documents.of(unit).len(),
+            false => documents.of(unit).iter().filter(|one| scope.contains(**one)).count(),
+        };
         let sets = |count| vec![Bits::none(scope.len()); count];
         let mut lookup = Self {
             segment,

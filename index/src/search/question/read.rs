@@ -7,6 +7,7 @@ use super::scan::{Occurrence, scan};
 use super::shortlist::SetWeights;
 use super::terms::{Question, TermSet};
 use super::weights::PARAMETERS;
+use crate::search::line_feeds::count_line_feeds;
 use crate::search::order::Candidate;
 use crate::search::verify::{Interrupted, Verifier};
 use crate::segment::symbols::StoredSymbol;
@@ -111,7 +112,7 @@ impl Reading {
         }
         let view = &verifier.segments[segment as usize].view;
         let blob = view.documents.get(document).blob;
-        let symbols = verifier.stored_symbols(segment, blob)?.unwrap_or_default();
+        let symbols = verifier.stored_symbols(segment, blob, u32::MAX)?;
         let mut offset = 0;
         let pieces = view.blobs.get(blob).piece_range().map(|number| {
             let piece = view.pieces.get(number);
@@ -163,7 +164,7 @@ impl Reading {
     ) {
         let mut counted = 0;
         self.occurrences.extend(found.into_iter().map(|one| {
-            line += memchr::memchr_iter(b'\n', &text[counted..one.start as usize]).count() as u32;
+            line += count_line_feeds(&text[counted..one.start as usize]);
             counted = one.start as usize;
             Occurrence { start: offset + one.start, end: offset + one.end, line, ..one }
         }));

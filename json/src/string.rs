@@ -1,0 +1,66 @@
+//! Escapes strings exactly as `serde_json` does, but tests eight bytes at a time.
+
+const HEX: &[u8; 16] = b"0123456789abcdef";
+
+pub fn write_string(into: &mut Vec<u8>, name: &str, text: &str) {
+    into.extend_from_slice(name.as_bytes());
+    into.push(b'"');
+    let mut rest = text.as_bytes();
+    while let Some(word) = rest.first_chunk() {
+        let plain = plain_bytes(*word);
+        // Copying all eight bytes is faster than copying a variable number.
+        let end = into.len() + plain;
+        into.extend_from_slice(word);
+        into.truncate(end);
+        if let Some(byte) = word.get(plain) {
+            write_byte(into, *byte);
+        }
+        rest = &rest[word.len().min(plain + 1)..];
+    }
+    rest.iter().for_each(|byte| write_byte(into, *byte));
+    into.push(b'"');
+}
+
+/// Returns the number of bytes before the first that must be escaped.
+fn plain_bytes(word: [u8; 8]) -> usize {
+    let each = |byte: u8| u64::from_le_bytes([byte; 8]);
+    // Sets the high bit of the first byte below `limit`. Borrows can only set those of later bytes.
+    let below = |word: u64, limit: u8| word.wrapping_sub(each(limit)) & !word & each(0x80);
+    let word = u64::from_le_bytes(word);
+    let escaped = below(word, b' ') | below(word ^ each(b'"'), 1) | below(word ^ each(b'\\'), 1);
+    escaped.trailing_zeros() as usize / 8
+}
+
+#[inline]
+fn write_byte(into: &mut Vec<u8>, byte: u8) {
+    let letter = match byte {
+        b'"' | b'\\' => byte,
+        b' '.. => return into.push(byte),
+        b'\n' => b'n',
+        b'\t' => b't',
+        b'\r' => b'r',
+        0x08 => b'b',
+        0x0c => b'f',
+        _ => {
+            let [high, low] = [byte >> 4, byte & 15].map(|digit| HEX[usize::from(digit)]);
+            return into.extend_from_slice(&[b'\\', b'u', b'0', b'0', high, low]);
+        }
+    };
+    into.extend_from_slice(&[b'\\', letter]);
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn strings_equal_those_of_serde_json(text in r##"([\x00-\x7f]|[ !"#\\\]a]{1,9}|[¢Ü€😀]){0,40}"##) {
+            let mut written = Vec::new();
+            write_string(&mut written, "", &text);
+            prop_assert_eq!(written, serde_json::to_vec(&text)?);
+        }
+    }
+}
