@@ -1,14 +1,16 @@
 //! Maps four consecutive characters to a row of a [sieve](crate::segment::sieve). A row has one bit for each unit,
 //! which is set if the unit contains the characters. Different characters may share a row.
 
+use crate::trigram::fold_byte;
+
 /// Number of rows of a sieve, and so of its bits for each unit.
 pub(crate) const ROWS: usize = 24 << 10;
 
 /// Distinguishes characters in their original case from folded ones.
 const WRITTEN: u64 = 1 << 32;
+const HIGH_BITS: u32 = 0x8080_8080;
 
-/// Returns the row of four [`fold_byte`](crate::trigram::fold_byte) slots of seven bits each, the first in the highest
-/// bits.
+/// Returns the row of [`folded_slots`].
 #[inline]
 pub(crate) fn folded_row(slots: u32) -> usize {
     row(u64::from(slots))
@@ -18,12 +20,31 @@ pub(crate) fn folded_row(slots: u32) -> usize {
 /// them is an upper-case letter.
 #[inline]
 pub(crate) fn written_row(bytes: [u8; 4]) -> Option<usize> {
-    const HIGH_BITS: u32 = 0x8080_8080;
     let number = u32::from_be_bytes(bytes);
-    // All four bytes at once: the sum sets the high bit of each ASCII byte from `first` on.
-    let from = |first: u8| number.wrapping_add(u32::from_ne_bytes([0x80 - first; 4]));
-    let is_written = number & HIGH_BITS == 0 && from(b'A') & !from(b'Z' + 1) & HIGH_BITS != 0;
+    let is_written = number & HIGH_BITS == 0 && upper_case_bits(bytes) != 0;
     is_written.then(|| row(WRITTEN | u64::from(number)))
+}
+
+/// Returns the bytes as one number in which only the high bit of each upper-case ASCII letter is set.
+#[inline]
+pub(crate) fn upper_case_bits(bytes: [u8; 4]) -> u32 {
+    let number = u32::from_le_bytes(bytes);
+    // The sum sets the high bit of each byte from `first` on.
+    let from = |first: u8| (number & !HIGH_BITS) + u32::from_le_bytes([0x80 - first; 4]);
+    from(b'A') & !from(b'Z' + 1) & !number & HIGH_BITS
+}
+
+/// Returns four [`fold_byte`] slots of seven bits each, the first in the highest bits.
+#[inline]
+pub(crate) fn folded_slots(bytes: [u8; 4]) -> u32 {
+    bytes.iter().fold(0, |slots, byte| slots << 7 | u32::from(fold_byte(*byte)))
+}
+
+/// Like [`folded_slots`], for ASCII only. It needs no table, so the compiler can use vector instructions.
+#[inline]
+pub(crate) fn folded_ascii_slots(bytes: [u8; 4]) -> u32 {
+    let lower = u32::from_le_bytes(bytes) | upper_case_bits(bytes) >> 2;
+    (0..4).fold(0, |slots, byte| slots << 7 | lower >> (8 * byte) & 0x7f)
 }
 
 #[inline]
@@ -37,12 +58,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_ascii_with_an_upper_case_letter_has_a_written_row() {
+    fn four_bytes_at_once_give_the_same_as_one_by_one() {
         let edges = [0, b'@', b'A', b'Z', b'[', b'a', 0x7f, 0x80, 0xc1, 0xff];
         for number in 0..10_000 {
             let bytes = [1, 10, 100, 1_000].map(|digit| edges[number / digit % 10]);
-            let wanted = bytes.is_ascii() && bytes.iter().any(u8::is_ascii_uppercase);
-            assert_eq!(written_row(bytes).is_some(), wanted, "{bytes:?}");
+            let has_upper_case = bytes.iter().any(u8::is_ascii_uppercase);
+            assert_eq!(upper_case_bits(bytes) != 0, has_upper_case, "{bytes:?}");
+            assert_eq!(written_row(bytes).is_some(), has_upper_case && bytes.is_ascii());
+            assert!(!bytes.is_ascii() || folded_ascii_slots(bytes) == folded_slots(bytes));
         }
     }
 }

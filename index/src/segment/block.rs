@@ -176,12 +176,12 @@ impl<'a> Block<'a> {
         let has_sieve = self.has_sieve();
         forms(text, &mut self.folded, |form| {
             let Some(start) = form.first_chunk().copied() else { return };
-            let fours = self.fours.of(form);
-            self.collector.add_trigrams([start].into_iter());
-            self.collector.add_trigrams(fours.iter().map(|[_, rest @ ..]| *rest));
+            let (fours, slots) = self.fours.of(form);
+            self.collector.add_form(&start);
+            self.collector.add_grams(slots.iter().copied());
             if has_sieve {
                 self.sieve.add_start(start);
-                self.sieve.add_fours(fours);
+                self.sieve.add_fours(fours, slots);
             }
         });
     }

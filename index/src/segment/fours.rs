@@ -3,24 +3,28 @@
 //! Source code repeats most of them within a unit. Looking one up in a small table is cheaper than setting its bits in
 //! the trigram set and the sieve again.
 
-const SLOT_BITS: u32 = 13;
-const SLOTS: usize = 1 << SLOT_BITS;
+use crate::fourgram::{folded_ascii_slots, folded_slots};
+
+const HASH_BITS: u32 = 13;
+const HASHES: usize = 1 << HASH_BITS;
 
 pub(super) struct NewFours {
     /// The latest four bytes with each hash. After a collision, the earlier ones count as new again, which is harmless.
-    latest: Box<[u32; SLOTS]>,
+    latest: Box<[u32; HASHES]>,
     new: Vec<[u8; 4]>,
+    slots: Vec<u32>,
 }
 
 impl NewFours {
     pub(super) fn new() -> Self {
-        let mut fours = Self { latest: Box::new([0; SLOTS]), new: Vec::new() };
+        let mut fours = Self { latest: Box::new([0; HASHES]), new: Vec::new(), slots: Vec::new() };
         fours.end_unit();
         fours
     }
 
-    /// Returns every four adjacent bytes of a text, without most of those that the unit has already.
-    pub(super) fn of(&mut self, text: &[u8]) -> &[[u8; 4]] {
+    /// Returns every four adjacent bytes of a text, without most of those that the unit has already, and their
+    /// [`folded_slots`].
+    pub(super) fn of(&mut self, text: &[u8]) -> (&[[u8; 4]], &[u32]) {
         if self.new.len() < text.len() {
             self.new.resize(text.len(), [0; 4]);
         }
@@ -29,23 +33,29 @@ impl NewFours {
         // The loop has no branch on the text, since the processor could not predict one.
         for four in text.array_windows() {
             let number = u32::from_le_bytes(*four);
-            let before = std::mem::replace(&mut latest[slot(number)], number);
+            let before = std::mem::replace(&mut latest[hash(number)], number);
             new[count] = *four;
             count += usize::from(before != number);
         }
-        &new[..count]
+        let new = &new[..count];
+        self.slots.clear();
+        match new.as_flattened().is_ascii() {
+            true => self.slots.extend(new.iter().copied().map(folded_ascii_slots)),
+            false => self.slots.extend(new.iter().copied().map(folded_slots)),
+        }
+        (new, &self.slots)
     }
 
     pub(super) fn end_unit(&mut self) {
-        // An empty slot holds a number that belongs into another slot.
+        // An empty entry holds a number that has another hash.
         self.latest.fill(0);
-        self.latest[slot(0)] = 1;
+        self.latest[hash(0)] = 1;
     }
 }
 
 /// Fibonacci hashing.
-fn slot(number: u32) -> usize {
-    (number.wrapping_mul(0x9e37_79b1) >> (u32::BITS - SLOT_BITS)) as usize
+fn hash(number: u32) -> usize {
+    (number.wrapping_mul(0x9e37_79b1) >> (u32::BITS - HASH_BITS)) as usize
 }
 
 #[cfg(test)]
@@ -64,7 +74,7 @@ mod tests {
             let mut fours = NewFours::new();
             for texts in units {
                 let mut found = BTreeSet::new();
-                texts.iter().for_each(|text| found.extend(fours.of(text).iter().copied()));
+                texts.iter().for_each(|text| found.extend(fours.of(text).0.iter().copied()));
                 let wanted = texts.iter().flat_map(|text| text.array_windows().copied());
                 prop_assert_eq!(found, wanted.collect::<BTreeSet<[u8; 4]>>());
                 fours.end_unit();
@@ -75,7 +85,7 @@ mod tests {
     #[test]
     fn repetitions_are_dropped() {
         let mut fours = NewFours::new();
-        assert_eq!(fours.of(&b"ab".repeat(50)), [*b"abab", *b"baba"]);
-        assert_eq!(fours.of(b"babac"), [*b"abac"]);
+        assert_eq!(fours.of(&b"ab".repeat(50)).0, [*b"abab", *b"baba"]);
+        assert_eq!(fours.of(b"babac").0, [*b"abac"]);
     }
 }

@@ -48,17 +48,17 @@ impl Collector {
         self.folded = folded;
     }
 
-    fn add_form(&mut self, text: &[u8]) {
-        self.add_trigrams(text.array_windows().copied());
+    pub(crate) fn add_form(&mut self, text: &[u8]) {
+        self.add_grams(text.array_windows().map(|[a, b, c]| gram(*a, *b, *c).number()));
     }
 
-    pub(crate) fn add_trigrams(&mut self, trigrams: impl ExactSizeIterator<Item = [u8; 3]>) {
+    /// Adds the gram in the lowest bits of each number.
+    pub(crate) fn add_grams(&mut self, grams: impl ExactSizeIterator<Item = u32>) {
         let mut count = self.unit.len();
-        self.unit.resize(count + trigrams.len(), 0);
+        self.unit.resize(count + grams.len(), 0);
         let (seen, unit) = (&mut *self.seen, self.unit.as_mut_slice());
         // The loop has no branch on whether a gram is new, since the processor could not predict one.
-        for [a, b, c] in trigrams {
-            let gram = gram(a, b, c).number();
+        for gram in grams.map(|number| number % (1 << GRAM_BITS)) {
             let (word, bit) = (&mut seen[(gram >> 6) as usize], 1 << (gram & 63));
             unit[count] = gram;
             count += usize::from(*word & bit == 0);

@@ -8,8 +8,7 @@
 //! For small units, a *narrow* sieve has half as many rows or fewer: adjacent rows are combined.
 
 use super::tables::Record;
-use crate::fourgram::{ROWS, folded_row, written_row};
-use crate::trigram::fold_byte;
+use crate::fourgram::{ROWS, folded_row, upper_case_bits, written_row};
 
 const WORDS: usize = ROWS / 64;
 /// Blocks with fewer units have no sieve, since a row takes at least 64 bits. All of their units are read.
@@ -55,11 +54,13 @@ impl Record for Sieve {
 pub(crate) struct SieveBuilder {
     unit: Box<[u64; WORDS]>,
     ended: Vec<u64>,
+    /// A buffer for reuse.
+    with_upper_case: Vec<[u8; 4]>,
 }
 
 impl SieveBuilder {
     pub(crate) fn new() -> Self {
-        Self { unit: Box::new([0; WORDS]), ended: Vec::new() }
+        Self { unit: Box::new([0; WORDS]), ended: Vec::new(), with_upper_case: Vec::new() }
     }
 
     /// Adds the first three bytes of a text, which no four bytes end with.
@@ -67,13 +68,22 @@ impl SieveBuilder {
         self.set(written_row([0, a, b, c]));
     }
 
-    pub(crate) fn add_fours(&mut self, fours: &[[u8; 4]]) {
-        for four @ [_, a, b, c] in fours.iter().copied() {
-            let slots = four.iter().fold(0, |slots, byte| slots << 7 | u32::from(fold_byte(*byte)));
-            self.set(Some(folded_row(slots)));
+    /// Adds four bytes at a time: `slots` are their [folded slots](crate::fourgram::folded_slots).
+    pub(crate) fn add_fours(&mut self, fours: &[[u8; 4]], slots: &[u32]) {
+        slots.iter().for_each(|slots| self.set(Some(folded_row(*slots))));
+        let mut with_upper_case = std::mem::take(&mut self.with_upper_case);
+        with_upper_case.resize(fours.len(), [0; 4]);
+        let mut count = 0;
+        // Collecting these first avoids a branch that the processor could not predict.
+        for four in fours {
+            with_upper_case[count] = *four;
+            count += usize::from(upper_case_bits(*four) != 0);
+        }
+        for four @ [_, a, b, c] in with_upper_case[..count].iter().copied() {
             self.set(written_row(four));
             self.set(written_row([0, a, b, c]));
         }
+        self.with_upper_case = with_upper_case;
     }
 
     #[inline]
@@ -150,6 +160,7 @@ fn transpose(square: &mut [u64; 64]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fourgram::folded_slots;
 
     #[test]
     fn a_square_is_transposed() {
@@ -170,7 +181,8 @@ mod tests {
         for narrowing in 0..=NARROWEST {
             for unit in 0..100 {
                 let text = format!("number {unit:04}");
-                builder.add_fours(&Vec::from_iter(text.as_bytes().array_windows().copied()));
+                let fours = Vec::from_iter(text.as_bytes().array_windows().copied());
+                builder.add_fours(&fours, &Vec::from_iter(fours.iter().copied().map(folded_slots)));
                 builder.end_unit();
             }
             let rows = builder.take(narrowing);
