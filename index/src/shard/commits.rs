@@ -16,6 +16,7 @@ use super::commit_views::CommitViews;
 use super::gate::UntilClosed;
 use super::live::Live;
 use super::manifest::{RepositoryState, RevisionState, sync_folder};
+use super::sharing::Sharing;
 use super::snapshot::Loaded;
 use super::{Maintenance, Shard, Snapshot, now_ms};
 use crate::IndexError;
@@ -255,6 +256,18 @@ impl Shard {
         &self,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
+        self.maintain_commits_sharing(Sharing::default(), cancelled)
+    }
+
+    /// Like [`Shard::maintain_commits`], with a choice of the repositories that may share contents.
+    ///
+    /// # Errors
+    /// As [`Shard::maintain`].
+    pub fn maintain_commits_sharing(
+        &self,
+        sharing: Sharing,
+        cancelled: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Maintenance, IndexError> {
         let Some(commits) = &self.commits else { return Ok(Maintenance::Idle) };
         commits.views.expire();
         // Damage was logged when it was found, and `coverage` shows it.
@@ -264,7 +277,8 @@ impl Shard {
         for id in stored.infos.keys().filter(|id| !code.infos.contains_key(id)) {
             self.remove_commits(*id)?;
         }
-        commits.shard.maintain(cancelled)
+        // Only the index of the code learns that a repository has become private.
+        commits.shard.maintain_groups(&sharing.groups(&code), cancelled)
     }
 
     /// The number of indexed commits, and the size of their segments.

@@ -16,6 +16,7 @@ use crate::segment::block::UNIT_BYTES;
 use crate::segment::file::discard;
 use crate::segment::read_symbols::{KnownSymbols, SymbolReader};
 use crate::segment::recompress::recompress;
+use crate::segment::source::Groups;
 use crate::segment::{Segment, file_name};
 
 /// Segments with less content than this, times the merge factor, are small. Merging them is cheap. Larger ones are
@@ -67,9 +68,17 @@ impl Shard {
         sharing: Sharing,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
+        self.maintain_groups(&sharing.groups(&self.snapshot()), cancelled)
+    }
+
+    pub(super) fn maintain_groups(
+        &self,
+        groups: &Groups,
+        cancelled: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Maintenance, IndexError> {
         let _writing = self.writing()?;
         let _maintenance = self.maintenance.lock();
-        let result = self.run_due_task(sharing, &|| self.gate.is_closed() || cancelled());
+        let result = self.run_due_task(groups, &|| self.gate.is_closed() || cancelled());
         if let Err(error) = &result {
             self.report(error);
         }
@@ -81,20 +90,19 @@ impl Shard {
 
     fn run_due_task(
         &self,
-        sharing: Sharing,
+        groups: &Groups,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
         let snapshot = self.snapshot();
-        let groups = sharing.groups(&snapshot);
         let smallest = |is_due: fn(&&Loaded) -> bool| {
             let segments = snapshot.segments.iter().filter(|_| self.is_of_code());
             segments.filter(is_due).min_by_key(|loaded| loaded.entry.bytes)
         };
         let read = |loaded| self.read_symbols(loaded, cancelled).map(|()| Maintenance::Symbols);
-        let merge = |inputs: Vec<Loaded>| self.merge(&inputs, &groups, cancelled);
+        let merge = |inputs: Vec<Loaded>| self.merge(&inputs, groups, cancelled);
         if let Some(inputs) = self.many_small(&snapshot) {
             merge(inputs)
-        } else if let Some(inputs) = overlapping(&snapshot, &groups, self.merge_limit())? {
+        } else if let Some(inputs) = overlapping(&snapshot, groups, self.merge_limit())? {
             merge(inputs)
         } else if let Some(loaded) = smallest(|loaded| loaded.symbols.is_none()) {
             read(loaded)
