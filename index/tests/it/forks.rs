@@ -59,13 +59,13 @@ fn ten_forks_take_little_more_room_than_one() {
         assert!(results.iter().all(|result| result.match_count == 1), "{query}");
         results.iter().map(|result| result.repository.name.clone()).collect()
     };
-    assert_eq!(forks("content:file_7(").len(), 10);
+    assert_eq!(forks(r"content:/file_7\b/").len(), 10);
     assert_eq!(forks("sym:/^file_7$/").len(), 10);
     assert_eq!(forks("content:file_1003"), ["3/project"]);
 
     set.shards()[0].remove_repository(repository_id(1)).unwrap();
     settle(&set, Sharing::Public);
-    assert_eq!(forks("content:file_7(").len(), 9);
+    assert_eq!(forks(r"content:/file_7\b/").len(), 9);
     assert!(forks("content:file_1001").is_empty());
 }
 

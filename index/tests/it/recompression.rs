@@ -13,9 +13,7 @@ fn answers(set: &ShardSet) -> Vec<String> {
         let explain = response.explain.unwrap();
         format!("{:?} {} {}", response.results, explain.candidates, explain.bytes_read)
     };
-    ["device_77_probe", "sym:device_2000", "/probe.*error/", "file:123", "return"]
-        .map(answer)
-        .into()
+    ["device_77_probe", "sym:device_2000", "/probe.*void/", "file:123", "return"].map(answer).into()
 }
 
 #[test]

@@ -115,8 +115,13 @@ pub fn file(path: impl AsRef<[u8]>, content: ContentId) -> FileEntry {
 /// Returns so many files that an update with them is compressed quickly.
 pub fn many_files(source: &Memory) -> Vec<FileEntry> {
     let entry = |number: u32| {
-        let body = format!("    if (probe({number}) < 0)\n        return error_{};\n", number % 7);
-        let text = format!("int device_{number}_probe(void) {{\n{}}}\n", body.repeat(9));
+        // These lines repeat across units but rarely within one, so a dictionary helps.
+        let line = |at: u32| {
+            let name = xxh3_128_with_seed(&((number * 7 + at * 61) % 500).to_le_bytes(), 0);
+            format!("    return error_{name:x};\n")
+        };
+        let body: String = (0..9).map(line).collect();
+        let text = format!("int device_{number}_probe(void) {{\n{body}}}\n");
         file(format!("{number}.c"), source.put(text.as_bytes()))
     };
     (0..2_100).map(entry).collect()
