@@ -33,6 +33,7 @@ pub static PAGES: &[Page] = pages![
     "decisions/0007-parts-are-repositories"
     "decisions/0008-a-sieve-of-fours"
     "decisions/0009-promising-segments-first"
+    "decisions/0010-forks-share-a-segment"
     "decisions/README"
     "dependencies"
     "forges"
