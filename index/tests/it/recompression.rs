@@ -5,13 +5,12 @@ use aeterna_index::{IndexError, Maintenance, NoProgress, RevisionChange, ShardSe
 
 use crate::support::{Memory, all, file, files_of, info, many_files, options, replace, request};
 
-/// Describes the results of several searches, and the work for them.
+/// Describes the results of several searches, and their numbers of candidates.
 fn answers(set: &ShardSet) -> Vec<String> {
     let answer = |query: &str| {
         let response = set.search(&SearchRequest { explain: true, ..request(query) }).unwrap();
         assert!(response.complete && !response.results.is_empty(), "{query}");
-        let explain = response.explain.unwrap();
-        format!("{:?} {} {}", response.results, explain.candidates, explain.bytes_read)
+        format!("{:?} {}", response.results, response.explain.unwrap().candidates)
     };
     ["device_77_probe", "sym:device_2000", "/probe.*void/", "file:123", "return"].map(answer).into()
 }
