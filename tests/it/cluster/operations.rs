@@ -362,7 +362,7 @@ fn a_second_signal_does_not_wait_for_the_drain() {
         assert_eq!(cluster.get(1, "/livez").status, 200);
         // Neither a second shutdown request nor the first signal interrupts the drain.
         let second = scope.spawn(|| Request::new("POST", "/internal/shutdown").send(http).status);
-        cluster.wait_until("called again", || cluster.log(1).matches("by a call").count() == 2);
+        cluster.wait_until("called again", || cluster.log(1).matches("API request").count() == 2);
         cluster.signal(1, "-TERM");
         cluster.wait_until("signalled", || cluster.log(1).contains("a second signal stops"));
         assert!(says_it_stops(&cluster, 1));
