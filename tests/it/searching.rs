@@ -38,7 +38,7 @@ fn syntax_of_other_tools_is_understood() {
 
         let ran = server.cli(&["search", "-l", typed]);
         assert_eq!((ran.code, ran.stdout.as_str()), (0, "owner/click:a.js\n"), "{typed}");
-        assert!(ran.stderr.contains(&format!("results of: {meant}\n")), "{typed}: {ran:?}");
+        assert!(ran.stderr.contains(&format!("results for: {meant}\n")), "{typed}: {ran:?}");
     }
     // A query that finds something as typed is not corrected.
     let typed = server.search("x || y", "").json();
