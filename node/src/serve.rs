@@ -171,7 +171,7 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     let (ports, listening) = Ports::open(&config, tls, &starting).await?;
     let index = |manager, url| index(manager, options.index, url);
     let outcome = run_node(config, &starting, ports, index, stop).await;
-    // After a failure there is no work to wait for.
+    // If the node failed, no shutdown has begun. Mark it as drained, so that the listeners stop without waiting.
     stop.begin();
     stop.drained.cancel();
     listening.end().await;

@@ -27,7 +27,7 @@ struct CachedToken {
     file: Option<FileVersion>,
 }
 
-/// Metadata that differs between versions of a file.
+/// File metadata, compared to detect that the file was changed or replaced.
 #[derive(PartialEq, Eq)]
 struct FileVersion {
     inode: u64,

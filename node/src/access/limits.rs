@@ -138,7 +138,7 @@ impl Usage {
     }
 
     fn in_progress(&self) -> u64 {
-        // Excludes the reference in `self`.
+        // The reference in `self` is not a request, so it is subtracted.
         Arc::strong_count(&self.in_progress) as u64 - 1
     }
 

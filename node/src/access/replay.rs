@@ -145,7 +145,7 @@ async fn events(
     Ok(found.into_values().collect())
 }
 
-/// Returns everything in an event that can influence the decision.
+/// Returns the fields of an event that can influence the decision, as a key for grouping equivalent events.
 fn kind_of(event: &AuditEvent) -> [String; 6] {
     let AuditEvent { tenant, principal, sign_in, action, resource, detail, .. } = event;
     let standing = event.caller().map(|caller| Entitlements::from(&caller).to_string());

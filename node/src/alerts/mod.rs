@@ -49,7 +49,6 @@ pub struct Alerts {
     pub due: Notify,
 }
 
-/// The content of one delivery.
 struct Message {
     /// The delivery's id, by which a receiver can detect a repeated message.
     id: Uuid,

@@ -11,7 +11,7 @@ pub struct Summary {
     /// For example "2 new matches in acme/shop (main)".
     pub headline: String,
     pub items: Vec<Item>,
-    /// Sentences below the matches.
+    /// Sentences that are shown below the matches.
     pub notes: Vec<String>,
 }
 

@@ -36,8 +36,8 @@ impl Key {
     }
 }
 
-/// Digests a list of parts. Each is preceded by its length, so different lists have different
-/// digests.
+/// Hashes a sequence of byte strings. Each is prefixed with its length, so that different sequences never give the same
+/// input.
 #[derive(Clone)]
 pub struct Digester(Context);
 

@@ -219,7 +219,7 @@ mod tests {
             drop(first);
             assert!(second.join().is_ok_and(|found| found.is_none()));
         });
-        // A search that is no longer wanted stops waiting.
+        // A cancelled search stops waiting.
         let Lookup::Missing(_running) = look_up(&cache) else { panic!("found") };
         let until = Instant::now() + Duration::from_secs(60);
         assert!(matches!(cache.look_up::<u64>(KEY, until, &|| false), Lookup::Missing(_)));

@@ -20,7 +20,7 @@ pub struct RepositorySets {
 }
 
 impl RepositorySets {
-    /// Returns the digest of a set of ids; `None` if it is too large.
+    /// Returns the digest of a set of ids; `None` if the set is too large.
     pub fn of_ids(&self, ids: &Arc<HashSet<RepositoryId>>) -> Option<Digest> {
         (ids.len() <= MAX_REPOSITORIES).then(|| self.ids.of(ids, of_ids))
     }

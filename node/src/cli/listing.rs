@@ -55,7 +55,6 @@ impl Listing {
         }
     }
 
-    /// Returns whether the output is for a person, not for a program.
     pub fn is_for_people(&self) -> bool {
         self.form == Form::Grouped
     }

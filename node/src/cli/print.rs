@@ -26,7 +26,6 @@ pub enum Form {
     Plain,
     /// `path:line:column:text` for editors, with a line for each match.
     Vimgrep,
-    /// Paths alone.
     Paths,
     /// Paths with the number of matches.
     Counts,
@@ -74,9 +73,9 @@ pub struct Printer<W> {
 
 struct Line<'a> {
     number: u64,
-    /// Bytes, without the line end.
+    /// The line without its line ending.
     text: &'a [u8],
-    /// Matched bytes of `text`.
+    /// Byte ranges of the matches in `text`.
     matched: Vec<(usize, usize)>,
 }
 

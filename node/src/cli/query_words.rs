@@ -113,9 +113,9 @@ fn is_ripgrep_flag(flag: &Arg) -> bool {
     flag.get_help_heading() == Some(HEADING)
 }
 
-/// Classifies a word such as `-l`, `-lC2` or `-n`; returns `None` unless every letter is a flag.
-/// Attached values are numbers. After a word of the query, `-low` still excludes `low`, although
-/// its letters are flags; `-A2` and `-B2` are always flags.
+/// Classifies a word such as `-l`, `-lC2` or `-n`; returns `None` unless every letter is a flag and any attached value
+/// is a number. Once the query has begun, a word such as `-low` means "exclude `low`", even though each letter is a
+/// flag. `-A2` and `-B2` are always flags.
 fn short_flags(letters: &str, after_word: bool, search: &Command) -> Option<Kind> {
     for (at, letter) in letters.char_indices() {
         let flag = search.get_arguments().find(|flag| flag.get_short() == Some(letter))?;

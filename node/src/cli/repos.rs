@@ -112,7 +112,7 @@ impl RepoCommands {
     async fn add(&self, request: &AddRequest, wait: bool) -> Result<Exit, CommandError> {
         let bytes = self.client.post_bytes(&["api", "v1", "repos"], request).await?;
         let repository = parse(&bytes)?;
-        // The error is from an earlier attempt, and its cause may be gone.
+        // The repository already existed, and its last sync failed. Retry, as the cause may have been fixed.
         if wait && repository.state == "error" {
             return self.start_job(&repository.id, "sync", true).await;
         }

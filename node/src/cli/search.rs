@@ -127,7 +127,7 @@ impl Search<'_> {
         cursor: Option<String>,
     ) -> Result<SpooledAnswer, CommandError> {
         let mut body = parameters(self.args, query, page_size, cursor);
-        // Save the server a search for related results that would not be printed.
+        // Do not make the server search for related results that would not be printed.
         let wants_related = self.shows_related() || self.args.json && !self.args.exact;
         if !wants_related && engine::intent(query) == Intent::Either {
             body.mode = Some(SearchMode::Exact);

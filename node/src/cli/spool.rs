@@ -14,7 +14,7 @@ use tempfile::SpooledTempFile;
 use super::CommandError;
 use crate::api::search::SearchAnswer;
 
-/// An answer whose results are still to be read.
+/// A buffered search response whose results have not been parsed yet.
 #[derive(Debug)]
 pub struct SpooledAnswer {
     body: SpooledTempFile,

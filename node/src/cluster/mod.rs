@@ -283,7 +283,7 @@ impl Cluster {
         is_complete
     }
 
-    /// Returns whether the shard map names other nodes, but gossip has reached none of them.
+    /// Returns whether the shard map names other nodes, but this node has not heard from any of them by gossip.
     fn is_cut_off(&self) -> bool {
         let is_other = |name: &NodeName| *name != self.name;
         let is_present = |peer: &Peer| is_other(&peer.name) && !peer.gone();

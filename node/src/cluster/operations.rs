@@ -135,7 +135,7 @@ impl Cluster {
         let before = self.map().version();
         let outcome = self.supervisor.proposals().propose(&command, PROPOSE_DEADLINE).await;
         let outcome = outcome.map_err(OperationError::NoLeader)?;
-        // The response should show the change.
+        // Fetch the new shard map, so that the response shows the change.
         if let Err(error) = self.router.refresh(before + 1, REFRESH_DEADLINE).await {
             tracing::debug!(%error, "this node's shard map does not show the change yet");
         }

@@ -23,7 +23,8 @@ fn spread_shards(map: &ShardMap, own: u32, count: usize) -> Vec<u32> {
     }
     let own_owner = map.shards().get(own as usize).and_then(|shard| shard.owner.as_ref());
     let mut nodes: Vec<(&NodeName, Vec<u32>)> = by_owner.into_iter().collect();
-    // Start at a different node for each shard, so that repositories spread over all nodes.
+    // The first node depends on the repository's shard, so that the parts of different repositories spread over all
+    // nodes.
     let first = own as usize % nodes.len().max(1);
     nodes.rotate_left(first);
     nodes.sort_by_key(|(owner, _)| Some(*owner) == own_owner);

@@ -302,7 +302,7 @@ impl RunningNodes {
             heartbeat_timeout,
             grace: GOSSIP_GRACE.max(heartbeat_timeout * 3),
         };
-        // These facts do not report the node as ready, so it gets no shards and no searches.
+        // The gossiped state is "not ready", so that this node gets no shards and no searches.
         let facts = Facts {
             http: config.listen.0.to_string(),
             grpc: config.cluster_listen.0.to_string(),
@@ -485,7 +485,7 @@ pub async fn recover_if_requested(config: &Config) -> Result<(), RecoverError> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         Err(source) => return Err(StartError::File { path, source }.into()),
     };
-    // Without the names of the lost voters, the return of such a voter would go unnoticed.
+    // An unreadable request is an error: the names of the lost voters are needed to detect that a voter has returned.
     let lost: Vec<String> = match serde_json::from_slice(&text) {
         Ok(lost) => lost,
         Err(error) => {

@@ -24,9 +24,9 @@ use crate::config::{ColdProvider, Config};
 use crate::files::write_durably;
 use crate::starting::Starting;
 
-/// The cluster's identity, as this disk knows it.
+/// Stores the cluster's identity.
 const CLAIM_FILE: &str = "claim.json";
-/// The last recovery of the Raft group that this disk knows of.
+/// Stores the last known recovery of the Raft group.
 const RECOVERY_FILE: &str = "recovery.json";
 /// A random number that identifies this disk when nodes compete to create the cluster.
 const TOKEN_FILE: &str = "token";

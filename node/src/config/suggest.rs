@@ -1,4 +1,4 @@
-//! Suggests known names for a mistyped one.
+//! Suggests corrections for a mistyped name.
 
 /// Minimum similarity of a suggestion, from 0 to 1.
 const MIN_SIMILARITY: f64 = 0.7;

@@ -288,7 +288,7 @@ impl Setting for OptionalSecret {
     }
 }
 
-/// Days by tenant.
+/// A number of days for each tenant.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TenantDays(pub BTreeMap<String, u32>);
 

@@ -13,7 +13,7 @@ use crate::cluster::{Location, local_repository_id};
 
 /// Interval at which the catalog is checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Changes per query.
+/// Maximum number of changes that are read from the catalog in one query.
 const PAGE: u32 = 500;
 
 impl Forges {
@@ -97,7 +97,7 @@ impl Forges {
         Ok(self.manager.catalog().mark_applied(pending, followed, None).await?)
     }
 
-    /// Adds, renames or removes the documents with a repository's issues.
+    /// Adds, renames or removes the collection that holds a repository's issues.
     async fn follow_issues(
         &self,
         pending: &PendingRepository,
@@ -158,9 +158,8 @@ impl Forges {
         self.cluster.as_deref().is_none_or(is_here)
     }
 
-    /// Adds a repository. Returns its id, and whether to remove it when it disappears from the
-    /// forge, which is false if someone had added it manually. An existing repository is fetched,
-    /// as it may have pushes that went unnoticed.
+    /// Adds a repository. Returns its id, and whether it should be removed when it disappears from the forge (false for
+    /// a manually added repository). An existing repository is fetched, in case pushes were missed.
     async fn add(
         &self,
         operations: &Operations<'_>,

@@ -52,11 +52,12 @@ struct Cursor {
     since: Option<String>,
     /// Start time and next page of an unfinished pass.
     unfinished: Option<(i64, Option<String>)>,
-    /// Number of issues at the last pass, and the highest keys of an issue and a pull request.
+    /// Number of issues that the forge reported at the last pass.
     total: Option<u64>,
+    /// Highest key of an issue so far; `last_pull` is the same for pull requests.
     last: u64,
     last_pull: Option<u64>,
-    /// New issues since the last pass.
+    /// Number of issues created since the last pass.
     new: u64,
     /// Issues that changed after `since`, by key, with the time and a digest.
     seen: BTreeMap<u64, (i64, u64)>,

@@ -57,7 +57,7 @@ impl<'a> MissingRepositories<'a> {
 
     pub(super) fn into_statuses(self) -> Vec<(Option<TrackedRepository>, RepositoryStatus)> {
         let private = self.all.iter().filter(|one| is_private(one)).count();
-        // A list is edited by hand, so missing lines are intended.
+        // A connection of kind `list` is a file that people edit, so its missing entries are deliberate removals.
         let is_suspicious = self.connection.kind != Kind::List.as_str()
             && private >= SUSPICIOUS_COUNT
             && private * 2 >= self.private;

@@ -311,8 +311,7 @@ impl Forges {
             }
         }
         if !shown.is_empty() {
-            // The readers are stored above, before the restrictions end, because restrictions are derived from the
-            // readers.
+            // Restrictions are derived from the readers, so they must end only after the readers have been stored.
             catalog.end_restrictions(connection, &shown).await?;
         }
         if !problems.is_empty() {
@@ -327,7 +326,7 @@ impl Forges {
     }
 }
 
-/// A scan in progress, with the stored data that its results are compared with.
+/// A running scan of a forge, with the catalog data that the scan compares its results with.
 struct Scan<'a> {
     forges: &'a Forges,
     connection: &'a Connection,

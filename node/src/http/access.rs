@@ -181,7 +181,7 @@ pub struct Authorized {
     action: Option<Action>,
     /// The operation's name in the audit log.
     operation: &'static str,
-    /// Whether the decision is already in the audit log, or needs no record.
+    /// Whether the access decision is already in the audit log, or does not need to be recorded.
     is_recorded: Arc<AtomicBool>,
 }
 

@@ -20,7 +20,6 @@ use crate::slots::Slot;
 const BLOCK_BYTES: usize = 256 << 10;
 /// Responses below this size are sent in one piece, with a `Content-Length`.
 const WHOLE_BYTES: usize = 1 << 20;
-/// Capacity of the channel, in parts.
 const PARTS_AHEAD: usize = 4;
 
 pub struct Sender<T> {

@@ -39,7 +39,7 @@ pub const MAX_FORWARDED: usize = 64 << 20;
 const PART_BYTES: usize = 256 << 10;
 /// Responses below this size are buffered, so that they have a `Content-Length` and cannot fail halfway.
 const HELD_BYTES: usize = 1 << 20;
-/// Capacity of the channel to the client, in parts.
+/// Number of body parts that are buffered for the client.
 const PARTS_AHEAD: usize = 16;
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a request waits for a new owner to open its shard.
@@ -298,7 +298,7 @@ async fn pass_on(
         let is_last = next.as_ref().map_or(true, Bytes::is_empty);
         match tokio::time::timeout(patience, sender.send(next)).await {
             Ok(Ok(())) if !is_last => {}
-            // Everything was sent, or the client has disconnected.
+            // The whole body was sent, or the client has disconnected.
             Ok(_) => return,
             Err(_) => {
                 return tracing::warn!(

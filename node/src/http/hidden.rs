@@ -36,7 +36,7 @@ const REPOSITORIES: [(&str, &[(&str, &str)]); 8] = [
     ("payments/web", &[("app.ts", "export function needle() { return 1 }\n"), ("b.md", "beta\n")]),
     ("search/api", &[("main.go", "package main\n\nfunc needle() {}\n"), ("a.md", "alpha\n")]),
     ("search/web", &[("app.ts", "const alpha = needle\n"), ("c.sql", "SELECT gamma\n")]),
-    // This file is not code, but another repository has the same text in a file whose definitions are indexed.
+    // A text file with the same content as `run.py` below, whose definitions are indexed.
     ("search/texts", &[("needle.txt", "def needle():\n    gamma = 1\n")]),
     ("tools/api", &[("run.py", "def needle():\n    gamma = 1\n"), ("b.md", "beta needle\n")]),
     ("tools/new", &[("d.md", "delta and gamma\n")]),

@@ -124,8 +124,7 @@ impl Server {
             };
             self.answer(stream, client, watcher).await
         };
-        // This limits the TLS handshake and the wait for the first byte, for which hyper has no
-        // limits.
+        // hyper has no timeout for the TLS handshake or for the first byte of a request, so this future provides one.
         let silent = async {
             tokio::time::sleep(self.head_timeout).await;
             if has_asked.load(Ordering::Relaxed) {

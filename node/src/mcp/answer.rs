@@ -8,7 +8,7 @@ pub const DEFAULT_TOKENS: u64 = 4_000;
 pub const MIN_TOKENS: u64 = 400;
 /// Clients truncate much longer answers.
 pub const MAX_TOKENS: u64 = 20_000;
-/// Tokenizers make one token of three to four bytes of code.
+/// A token of code is three to four bytes long, depending on the tokenizer.
 pub const BYTES_PER_TOKEN: usize = 3;
 
 /// Bytes reserved for the closing sentence of a truncated answer.
@@ -23,7 +23,7 @@ pub struct Group<R> {
     pub rows: R,
 }
 
-/// A line below a title.
+/// A line of output in a [`Group`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
     /// Number of the line in its file. A line is shown only once, even if it belongs to several results.

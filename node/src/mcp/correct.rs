@@ -1,4 +1,4 @@
-//! Replaces a query without results by a corrected one, and says so.
+//! Replaces a query that has no results with a corrected query, and tells the agent about the correction.
 
 use aeterna_index::query::{AlertCode, as_phrase};
 
@@ -15,7 +15,8 @@ const MAX_SUGGESTIONS: usize = 3;
 /// Code of the alert about a qualifier that selects nothing.
 const MATCHES_NOTHING: &str = "matches-nothing";
 
-/// Returns the first page of a query or, if it has no results, of the first correction that has some.
+/// Returns the first page of a query. If that page is empty, returns the first page of the first correction with
+/// results.
 pub async fn first_page(
     api: &impl Api,
     typed: &str,

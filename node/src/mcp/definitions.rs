@@ -38,7 +38,7 @@ impl Names {
 
     fn selects(&self, symbol: &Symbol) -> bool {
         let Some(wanted) = &self.wanted else { return true };
-        // The receiver of a method and the type of an `impl` block are uses.
+        // `Impl` symbols (a method's receiver, or the type of an `impl` block) use a type without defining it.
         symbol.kind != SymbolKind::Impl.as_str() && wanted.iter().any(|name| is_named(symbol, name))
     }
 

@@ -18,12 +18,12 @@ use crate::api::search::{Count, Relation, SearchResult};
 const FEW_FILES: usize = 3;
 /// Maximum number of matching lines shown per file if there are many results.
 const FEW_MATCHES: usize = 10;
-/// The same limit if there are at most [`FEW_FILES`] results, and for uses.
+/// Replaces [`FEW_MATCHES`] if there are at most [`FEW_FILES`] results, and when uses are listed.
 const MANY_MATCHES: usize = 30;
-/// The same limit for generated files.
+/// Maximum number of matching lines shown per generated file.
 const GENERATED_MATCHES: usize = 2;
-/// Up to this many matching lines fit into an answer of the default size. Only files with more than [`MANY_MATCHES`]
-/// rows are then shortened.
+/// If a search has at most this many matching lines, they fit into an answer of the default size, so only files with
+/// more than [`MANY_MATCHES`] rows are shortened.
 const FEW_LINES: u64 = 100;
 /// Number of top results of `search` whose lines are labelled with their enclosing function.
 const FILES_WITH_SCOPES: usize = 3;

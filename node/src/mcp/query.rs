@@ -101,7 +101,7 @@ pub fn filtered(query: &str, filter: Option<&str>) -> Result<String, Failure> {
 /// Returns the query term for definitions whose names contain `name`. A qualifier must match exactly.
 pub fn symbol(name: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "_$:.#~\\<>-".contains(c);
-    // The parser does not split a quoted name at its qualifier.
+    // Quote only if necessary: the parser does not recognise the qualifier in a quoted name.
     let name = if name.chars().all(is_plain) { name.to_owned() } else { quoted(name) };
     format!("sym:{name}")
 }

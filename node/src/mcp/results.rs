@@ -45,7 +45,7 @@ impl Page {
         let SearchAnswer { results, stats, next_cursor, .. } = &self.found;
         match results.first().map(|first| &first.kind) {
             Some(ResultType::Symbol) => stats.match_count,
-            // The server counts the matching files of these repositories.
+            // With `select:repo`, the server's count is of files, so count the listed repositories instead.
             Some(ResultType::Repository) if selects(&self.query) => Count {
                 value: results.len() as u64,
                 relation: next_cursor

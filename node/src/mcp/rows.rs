@@ -62,7 +62,8 @@ fn changes(result: &SearchResult, change: &Change, context: Context) -> Group<Ve
     Group { title: title(result) + &about, rows }
 }
 
-/// Like [`matches()`], for the matches that `keep` selects. Returns `None` if the file certainly has none.
+/// Like [`matches()`], but only for the matches that `keep` selects. Returns `None` if the file is known to have no
+/// such match.
 pub fn selected(
     result: &SearchResult,
     context: impl Into<Context>,

@@ -8,8 +8,7 @@ use super::answer::Row;
 use super::cursor::Cursor;
 use crate::api::search::SearchResult;
 
-/// Whether the rows beyond `cap` are worth replacing with a cursor, which itself takes as much space as one or two
-/// rows.
+/// Returns whether enough rows exceed `cap` to justify a cursor, which itself takes the space of one or two rows.
 fn exceeds(rows: &[Row], cap: usize) -> bool {
     rows.len() > cap.saturating_add((cap / 2).clamp(1, 5))
 }
@@ -40,7 +39,7 @@ pub fn shorten(rows: &mut Vec<Row>, cap: usize, context: u64, cursor: impl Fn(us
     }
 }
 
-/// Returns for each line the number of different texts that match in it, and whether one is a definition's name.
+/// Returns, for each line, the number of distinct matched texts, and whether any match is the name of a definition.
 fn weights(result: &SearchResult) -> HashMap<u32, (usize, bool)> {
     let mut texts: HashMap<u32, HashSet<String>> = HashMap::new();
     let mut defining = HashSet::new();

@@ -18,7 +18,6 @@ const GLOB_CHARACTERS: [char; 5] = ['*', '?', '{', '}', ','];
 const ONLY_REPOSITORIES: &str = "the query of a set has only `repo:`, `org:`, `topic:`, `fork:`, \
     `archived:`, and `is:` with `public`, `private`, `fork` or `archived`";
 
-/// A validation error in a set's definition.
 #[derive(Debug)]
 pub struct Invalid {
     pub field: &'static str,

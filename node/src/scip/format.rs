@@ -68,7 +68,7 @@ pub struct FileBlock {
     pub files: Vec<Meanings>,
 }
 
-/// A symbol that a word stands for.
+/// A symbol that a word refers to or defines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Meaning {
     pub symbol: u32,

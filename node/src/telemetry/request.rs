@@ -6,7 +6,7 @@ pub const ACCESS_LOG: &str = "aeterna_node::http::access";
 #[derive(Clone, Debug, Default)]
 pub struct Ids {
     pub request: String,
-    /// Trace id; empty without a trace.
+    /// Empty if the request is not traced.
     pub trace: String,
 }
 

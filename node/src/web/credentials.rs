@@ -1,4 +1,4 @@
-//! Credentials of git remotes.
+//! The page with the credentials of git remotes.
 
 use aeterna_access::token::Secret;
 use askama::Template;

@@ -100,7 +100,7 @@ impl<'q> List<'q> {
             Some((choice, None)) => choice.replaced(&[&choice.terms[..], &[&*term]].concat()),
             None => self.narrowed.with(&term),
         };
-        // Once some values are selected, all others are already excluded.
+        // If some values are selected, all others are excluded already and need no link for exclusion.
         let exclude = chosen.is_none().then(|| self.narrowed.with(&format!("-{term}")));
         Value {
             is_chosen: self.is_chosen(name),
@@ -154,7 +154,7 @@ pub fn values_of(qualifier: &str, about: About, answer: &SearchAnswer) -> Vec<(S
         "author" => &facets.author,
         _ => &facets.updated,
     };
-    // On a forge, authors are their login names, without an address.
+    // Authors of issues and pull requests are filtered by login name, without an e-mail address.
     let is_login = qualifier == "author" && matches!(about, About::Tickets(_));
     let counted = |FacetValue { value, count }: &FacetValue| {
         let name = value.split_once(" <").filter(|_| is_login).map_or(&**value, |(name, _)| name);

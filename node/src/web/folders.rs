@@ -1,11 +1,11 @@
-//! Counts results by folder, for filters that lead down one level at a time.
+//! Counts results by folder, for the folder facet, which descends one level at a time.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::query::Narrowed;
 
-/// The start of a filter for a folder.
+/// Prefix of a folder filter.
 const FILTER: &str = "path:^";
 
 /// Counts paths by the subfolders of their deepest common folder, most frequent first. Each returned folder ends with

@@ -22,7 +22,7 @@ pub struct Rows {
     pub next: Option<usize>,
 }
 
-/// One of the two versions of a file.
+/// The old or the new version of a changed file.
 struct Version<'a> {
     text: &'a str,
     /// Offsets of the lines, and of the text's end.

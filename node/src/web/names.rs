@@ -1,5 +1,5 @@
-//! The panel with the definitions and uses of a name. Without a position in the request, a text search for the name
-//! finds both, nearest first.
+//! The panel with the definitions and uses of a name. If the request has no position, they are found by a text search
+//! for the name, and sorted by proximity to the current file.
 
 use std::cmp::Reverse;
 
@@ -29,7 +29,8 @@ const MAX_NAME: usize = 200;
 const MAX_DEFINITIONS: usize = 8;
 /// Maximum number of files that one search returns.
 const MAX_FILES: u64 = 20;
-/// The `part` that returns only a small first page of references. The browser requests it before the whole panel.
+/// The value of the parameter `part` that requests only a small first page of references. The browser requests this
+/// page before the whole panel.
 const QUICK_PART: &str = "panel";
 
 /// A name, and the file in which it occurs.

@@ -26,7 +26,7 @@ pub struct Definition {
 pub struct Uses {
     pub path: String,
     pub link: String,
-    /// Numbers and texts of lines.
+    /// Each line's number and rendered text.
     pub lines: Vec<(u32, Html)>,
     pub has_more: bool,
 }

@@ -40,7 +40,7 @@ const FILTERS: &[&str] = &[
     "patterntype",
 ];
 
-/// A filter of a query, and the query without it.
+/// A filter in a query, with the query that remains when the filter is removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Filter {
     pub text: String,
@@ -215,13 +215,13 @@ pub fn scope(query: &str) -> String {
     all.map(|choice| &query[choice.place]).collect::<Vec<_>>().join(" ")
 }
 
-/// What an answer counts and what it lists, which differ for `select:repo`.
+/// The unit of a search's total count and of its results. The two differ only for `select:repo`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Counting {
     Documents,
     /// `type:repo`: the count and the results are both repositories.
     Repositories,
-    /// `select:repo`: the results are the repositories of the counted documents.
+    /// `select:repo`: the count is of matching documents, and the results are their repositories.
     DocumentsOfRepositories,
 }
 
@@ -258,7 +258,7 @@ fn words(query: &str) -> Vec<Range<usize>> {
     words
 }
 
-/// Splits a query into the texts before, in and after a byte range.
+/// Splits a query into the text before, inside and after a byte range.
 pub fn parts(query: &str, start: u64, end: u64) -> [&str; 3] {
     let place = |at: u64| {
         let at = usize::try_from(at).unwrap_or(usize::MAX).min(query.len());

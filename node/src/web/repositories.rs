@@ -131,7 +131,7 @@ async fn list_page(
     let pages = Pages::new(&list, wanted.cursor.as_deref(), found.next_cursor.as_deref());
     let repositories: Vec<RepositoryView> =
         found.repositories.into_iter().map(RepositoryView::new).collect();
-    // A refresh would empty the form.
+    // Do not refresh a page with a refused form, as that would clear the entered values.
     let is_live = !draft.is_refused() && repositories.iter().any(RepositoryView::is_busy);
     let frame = visitor.frame("Repositories").at("/repositories").live(is_live);
     let may_add = visitor.may(Action::AddRepository);

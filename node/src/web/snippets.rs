@@ -125,8 +125,8 @@ impl Snippets<'_> {
         if end > 0 && is_context { Vec::new() } else { lines.split_off(end) }
     }
 
-    /// Returns how many of the first `most` lines to keep, so that they do not end in the context
-    /// of a later match.
+    /// Returns how many lines to keep, at most `most`, so that the output does not end with the context of an omitted
+    /// match.
     fn end_within(&self, lines: &[Line], most: usize) -> usize {
         if self.is_passage {
             return most;
@@ -231,7 +231,7 @@ mod tests {
     use super::*;
     use crate::api::search::{self, Position};
 
-    /// Makes a chunk with a line for each character; `x` matches.
+    /// Builds a chunk with one line for each character of `lines`; an `x` stands for a line with a match.
     fn chunk(first: u32, lines: &str) -> Chunk {
         let at = |index: usize, column: u32| Position {
             offset: 2 * index as u64 + u64::from(column) - 1,

@@ -1,4 +1,4 @@
-//! Formats numbers, sizes and times for people.
+//! Formats numbers, sizes and times for display.
 
 pub use crate::api::change_lines::short_commit as commit;
 use crate::api::search::{Count, Relation};

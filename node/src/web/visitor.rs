@@ -72,7 +72,7 @@ pub async fn admit(
     request.extensions_mut().insert(visitor.clone());
     let mut response = next.run(request).await;
     if response.status().is_client_error() || response.status().is_server_error() {
-        // The error page uses the same frame.
+        // Keep the visitor's frame with the response, in case an error page is rendered.
         response.extensions_mut().insert(visitor.frame(""));
     }
     response

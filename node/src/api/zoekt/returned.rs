@@ -1,4 +1,4 @@
-//! The files of an answer, within the limits of its request.
+//! Applies the limits of a Zoekt request to the files that are returned.
 
 use std::collections::HashMap;
 
@@ -30,7 +30,8 @@ impl Returned {
         &self.options
     }
 
-    /// Returns whether a limit is reached.
+    /// Returns whether no further files are wanted: the match limit is reached, or the request asks only for an
+    /// estimate.
     pub fn is_full(&self) -> bool {
         self.options.estimate_doc_count
             || self.matches >= limit(self.options.max_match_display_count)

@@ -87,8 +87,8 @@ impl Known {
         self.index.files(&self.symbol().using_files)
     }
 
-    /// Returns whether two symbols are the same. Symbols of different indexes may differ in their version. They are
-    /// distinct if each index has its own definition, because unrelated packages can have the same name.
+    /// Returns whether two symbols are the same, ignoring package versions across indexes. If both indexes define the
+    /// symbol but in different files, the two are distinct, because unrelated packages can have the same name.
     fn is(&self, other: &Self) -> bool {
         if self.index.upload.id == other.index.upload.id {
             return self.number == other.number;

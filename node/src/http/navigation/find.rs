@@ -38,7 +38,7 @@ impl Workspace {
         if terms.is_empty() {
             terms.push("type:path".to_owned());
         }
-        // With `select:symbol`, the word in `mentions` would have to be a symbol too.
+        // `select:symbol` cannot be combined with `mentions`: it would match that word only in symbol names.
         let has_kinds = search.kinds != Kinds::Any && has_symbols && search.mentions.is_none();
         let select = if has_kinds { "select:symbol" } else { "" };
         let scope =

@@ -58,7 +58,6 @@ impl Hit {
     }
 }
 
-/// The name that is looked up.
 pub struct Subject<'a> {
     pub name: String,
     /// Empty unless a SCIP index knows the name.

@@ -60,7 +60,7 @@ impl Source {
         (line as u32, before.chars().count() as u32 + 1)
     }
 
-    /// Returns a line, or its part around an offset.
+    /// Returns a line; a long line is truncated around the given offset.
     pub fn excerpt(&self, number: u32, around: u32) -> Option<String> {
         let (start, line) = self.line(number)?;
         let at = around.saturating_sub(start) as usize;

@@ -139,7 +139,7 @@ struct Reader {
     has_revision: bool,
     /// Whether the query has a condition on documents, and not only on repositories.
     is_about_documents: bool,
-    /// A qualifier that applies only to commits.
+    /// The name of a qualifier in the query that applies only to commits, if there is such a qualifier.
     of_commits: Option<&'static str>,
 }
 

@@ -39,7 +39,6 @@ struct Token {
     length: usize,
 }
 
-/// Field names and their aliases.
 const FIELDS: [(&str, &str); 18] = [
     ("archived:", "archived"),
     ("b:", "branch"),

@@ -79,7 +79,7 @@ enum Body {
         link: String,
         name: String,
     },
-    /// Why a file is not shown, and a link to its bytes.
+    /// The file cannot be shown. Holds the reason and a link to the raw file.
     Absent {
         title: String,
         reason: String,

@@ -51,7 +51,7 @@ pub struct Writer<'a> {
     base_level: usize,
     /// Heading levels of the currently open sections, as written in the document.
     sections: Vec<usize>,
-    /// How often each id was used.
+    /// Number of uses of each id so far.
     ids: HashMap<String, usize>,
 }
 
