@@ -117,7 +117,7 @@ async fn get(path: &[&str], query: &[(&str, &str)]) -> Option<Value> {
     request.send().await.ok()?.error_for_status().ok()?.json().await.ok()
 }
 
-/// Returns the value of `--server`. Bash splits words at `:` and `=`.
+/// Returns the value of `--server`, rejoining the words that Bash has split at `:` and `=`.
 fn typed_server(words: &[String]) -> Option<String> {
     let line = words.join(" ").replace(" : ", ":").replace(" :", ":").replace(" = ", "=");
     let mut words = line.split([' ', '=']).skip_while(|word| *word != "--server");

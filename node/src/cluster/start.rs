@@ -30,7 +30,7 @@ const CLAIM_FILE: &str = "claim.json";
 const RECOVERY_FILE: &str = "recovery.json";
 /// A random number that identifies this disk when nodes compete to create the cluster.
 const TOKEN_FILE: &str = "token";
-/// The generation of the node's last start.
+/// Stores the generation of the node's last start.
 const GENERATION_FILE: &str = "generation";
 /// Pause between attempts to reach cold storage or the database.
 pub(super) const RETRY: Duration = Duration::from_secs(2);

@@ -140,7 +140,7 @@ fn watches(alerts: Vec<Alert>, queries: &Queries, record: &Record, push: &Push) 
     };
     let watch = |alert: Alert| {
         let invalid = |_: &SearchError| {
-            // The error may quote the repositories of a set.
+            // The error is not logged, because it may quote the repositories of a set.
             tracing::error!(alert = %alert.id, "this release cannot read the query of an alert");
         };
         let query = queries.get(&alert.query).inspect_err(invalid).ok()?;

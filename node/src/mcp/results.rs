@@ -97,7 +97,6 @@ pub async fn best_answers(api: &impl Api, query: &str, size: i64) -> Result<Page
     Ok(Page { query: query.to_owned(), content, found })
 }
 
-/// The section of an answer that a result belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Section {
     Main,
