@@ -9,7 +9,7 @@ use aeterna_repo::catalog::RepositoryRequest;
 use aeterna_repo::{ManagerError, NewUrl, RepoManager, Repository};
 
 use super::AppState;
-use crate::cluster::{Cluster, local_repository_id};
+use crate::cluster::{Cluster, Location};
 
 /// Interval at which a node checks for interrupted approvals.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -98,8 +98,13 @@ pub async fn follow(state: Arc<AppState>) {
 async fn finish(manager: &RepoManager, cluster: Option<&Cluster>) -> Result<(), ManagerError> {
     let mut outcome = Ok(());
     for request in manager.catalog().unfulfilled_requests(MAX_AT_ONCE).await? {
-        // This node serves no shard, so other nodes add the repository.
-        let Some(id) = local_repository_id(cluster) else { break };
+        let name = request.name.as_ref().unwrap_or(&request.url);
+        let id = match cluster.map(|cluster| cluster.served_location(&request.tenant, name)) {
+            None => manager.index().new_id(&request.tenant, name),
+            Some(Some((id, Location::Here))) => id,
+            // The owner of the shard finishes this approval.
+            Some(_) => continue,
+        };
         let tenant = request.tenant.clone();
         let node = Caller { tenant, sign_in: SignIn::Node, ..Caller::local() };
         let may_find = |repository: &Repository| may_be_added_by(&request, repository);
@@ -164,6 +169,9 @@ mod tests {
         let fulfilled = request(usable).await.unwrap();
         let added = manager.get(DEFAULT_TENANT, fulfilled.repository.unwrap()).await.unwrap();
         assert_eq!((added.name.as_str(), fulfilled.failure), ("owner/name", None));
+        let index = manager.index();
+        let fork = index.new_id(DEFAULT_TENANT, "other/name");
+        assert_eq!(index.number_of(added.id), index.number_of(fork), "forks share a shard");
         let failed = request(unusable).await.unwrap();
         assert_eq!(failed.repository, None);
         assert!(failed.failure.unwrap().contains("is not a git repository"));
