@@ -324,7 +324,7 @@ async fn open(
     let mut remotes = identities::remotes(config, cold, issues, observer)?;
     (remotes.archive, remotes.idle) = (archive, config.idle_days());
     let manager = loop {
-        match RepoManager::open_with(manager.clone(), remotes.clone()).await {
+        match RepoManager::open_sharing(manager.clone(), remotes.clone(), config.sharing()).await {
             // A cluster keeps running without its database, so wait for the database instead of failing.
             Err(error) if opening.is_some() && error.is_catalog_away() => {
                 starting.waits_for(format!("the database: {error}"));

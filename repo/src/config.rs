@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_index::{ShardOptions, Sharing};
+use aeterna_index::ShardOptions;
 use uuid::Uuid;
 
 use crate::cold_storage::ColdStorage;
@@ -25,7 +25,6 @@ pub struct ManagerConfig {
     /// Number of shards of a new index; an existing index keeps its number.
     pub shards: u32,
     pub index: ShardOptions,
-    pub sharing: Sharing,
     pub workers: usize,
     pub git: GitConfig,
     pub retry: RetryConfig,
@@ -117,7 +116,6 @@ impl ManagerConfig {
             database_connections: 8,
             shards: 16,
             index: ShardOptions::default(),
-            sharing: Sharing::default(),
             workers: 2,
             git: GitConfig::default(),
             retry: RetryConfig::default(),

@@ -25,9 +25,6 @@ impl Config {
         config.history_commits = self.history_commits;
         config.retry.attempts = narrow(self.attempts);
         config.index.max_file_bytes = self.max_file_bytes;
-        if self.share_private_files || !self.has_access_control() {
-            config.sharing = Sharing::All;
-        }
         if self.indexing_threads > 0 {
             config.index.threads = size(self.indexing_threads);
         }
@@ -43,6 +40,14 @@ impl Config {
         git.max_files = size(self.max_files);
         git.max_file_bytes = self.max_file_response_bytes;
         config
+    }
+
+    pub fn sharing(&self) -> Sharing {
+        if self.share_private_files || !self.has_access_control() {
+            Sharing::All
+        } else {
+            Sharing::Public
+        }
     }
 
     pub fn database(&self) -> DatabaseUrl {

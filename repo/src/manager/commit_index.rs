@@ -108,7 +108,7 @@ pub(crate) fn merge(inner: &Arc<Inner>, _: &Handle) {
             if inner.stopping() || inner.pauses.current().is_some() {
                 break;
             }
-            match shard.maintain_commits_sharing(inner.config.sharing, &|| inner.stopping()) {
+            match shard.maintain_commits_sharing(inner.sharing, &|| inner.stopping()) {
                 Ok(Maintenance::Idle) => {}
                 Ok(_) => inner.backlog.commit_merges.wake(),
                 Err(error) => handle_failure(inner, None, &error.into()),

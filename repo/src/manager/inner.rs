@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use aeterna_index::{IndexError, RepositoryId, Shard, ShardSet};
+use aeterna_index::{IndexError, RepositoryId, Shard, ShardSet, Sharing};
 use tokio::sync::Notify;
 
 use super::backlog::{Backlog, MirrorWork};
@@ -34,6 +34,7 @@ const MIRROR_WAIT: Duration = Duration::from_secs(5);
 pub(crate) struct Inner {
     pub(crate) config: ManagerConfig,
     pub(crate) remotes: RemoteAccess,
+    pub(crate) sharing: Sharing,
     pub(crate) catalog: Catalog,
     pub(crate) index: Arc<ShardSet>,
     /// `None` outside of a cluster, where the node holds all shards.
@@ -73,6 +74,7 @@ impl Inner {
     pub(crate) fn new(
         config: ManagerConfig,
         remotes: RemoteAccess,
+        sharing: Sharing,
         catalog: Catalog,
         index: Arc<ShardSet>,
     ) -> Self {
@@ -95,6 +97,7 @@ impl Inner {
             max_commits: OnceLock::new(),
             config,
             remotes,
+            sharing,
             catalog,
             index,
             cluster,

@@ -58,7 +58,7 @@ fn sweep(inner: &Arc<Inner>, runtime: &Handle) -> Result<(), ManagerError> {
             if inner.stopping() || inner.pauses.current().is_some() {
                 return Ok(());
             }
-            match shard.maintain_sharing(inner.config.sharing, &|| inner.stopping()) {
+            match shard.maintain_sharing(inner.sharing, &|| inner.stopping()) {
                 // `Closed` means that this node released the shard during the sweep.
                 Err(IndexError::Closed { .. }) | Ok(Maintenance::Idle) => {}
                 Err(error) => return Err(error.into()),

@@ -59,7 +59,7 @@ use std::time::Duration;
 use aeterna_access::Caller;
 use aeterna_access::credential::IdentityStore;
 use aeterna_index::search::{UnindexedRepository, Visible};
-use aeterna_index::{RepositoryId, ShardSet};
+use aeterna_index::{RepositoryId, ShardSet, Sharing};
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
@@ -122,6 +122,15 @@ impl RepoManager {
         config: ManagerConfig,
         remotes: RemoteAccess,
     ) -> Result<Arc<Self>, ManagerError> {
+        Self::open_sharing(config, remotes, Sharing::default()).await
+    }
+
+    /// Like [`Self::open_with`], with a choice of the repositories that may share contents.
+    pub async fn open_sharing(
+        config: ManagerConfig,
+        remotes: RemoteAccess,
+        sharing: Sharing,
+    ) -> Result<Arc<Self>, ManagerError> {
         create_folder(&config.base_path)?;
         // SQLite creates its file, but not the folder.
         if let Some(folder) = config.database.sqlite_folder() {
@@ -137,7 +146,7 @@ impl RepoManager {
             let number_of = |id| index.number_of(id);
             catalog.join_cluster(cluster.cluster, cluster.shards, number_of).await?;
         }
-        let inner = Arc::new(Inner::new(config, remotes, catalog, Arc::new(index)));
+        let inner = Arc::new(Inner::new(config, remotes, sharing, catalog, Arc::new(index)));
         inner.index.read_revisions_from(Box::new(past::Mirrors(Arc::downgrade(&inner))));
         content_check::check_before_serving(&inner, inner.index.shards()).await?;
         match is_emptied {
