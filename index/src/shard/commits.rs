@@ -278,7 +278,7 @@ impl Shard {
             self.remove_commits(*id)?;
         }
         // Only the index of the code learns that a repository has become private.
-        commits.shard.maintain_groups(&sharing.groups(&code), cancelled)
+        commits.shard.maintain_groups(&self.groups.get(sharing, &code), cancelled)
     }
 
     /// The number of indexed commits, and the size of their segments.

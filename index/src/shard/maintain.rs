@@ -68,7 +68,7 @@ impl Shard {
         sharing: Sharing,
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> Result<Maintenance, IndexError> {
-        self.maintain_groups(&sharing.groups(&self.snapshot()), cancelled)
+        self.maintain_groups(&self.groups.get(sharing, &self.snapshot()), cancelled)
     }
 
     pub(super) fn maintain_groups(

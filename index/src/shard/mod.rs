@@ -53,6 +53,7 @@ pub use self::past::{CommitSource, RevisionSource};
 pub use self::scratch::Scratch;
 pub use self::set::ShardSet;
 pub(crate) use self::set::shard_number;
+use self::sharing::GroupsCache;
 pub use self::sharing::Sharing;
 pub use self::snapshot::Snapshot;
 pub use self::update::Applied;
@@ -83,6 +84,7 @@ pub struct Shard {
     /// Passed by everything that writes in the folder.
     gate: Gate,
     damage: Mutex<Vec<Damage>>,
+    groups: GroupsCache,
     /// `None` for the shard that is the index of another's commits.
     commits: Option<Box<CommitIndex>>,
 }
@@ -136,6 +138,7 @@ impl Shard {
             busy: Mutex::default(),
             gate: Gate::default(),
             damage: Mutex::new(lost.into_iter().collect()),
+            groups: GroupsCache::default(),
             commits,
         };
         if !broken.is_empty() {

@@ -5,6 +5,9 @@
 //! of the second. [`Sharing`] limits this to repositories for which that does no harm.
 
 use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
 
 use super::snapshot::{Loaded, Snapshot};
 use crate::IndexError;
@@ -29,12 +32,27 @@ pub enum Sharing {
 }
 
 impl Sharing {
-    pub(super) fn groups(self, snapshot: &Snapshot) -> Groups {
+    fn groups(self, snapshot: &Snapshot) -> Groups {
         let mut first_of_tenant = HashMap::new();
         let sharing = snapshot.repositories().filter(|info| self == Self::All || info.public);
         sharing
             .map(|info| (info.id, *first_of_tenant.entry(&info.tenant).or_insert(info.id)))
             .collect()
+    }
+}
+
+/// The groups of the latest snapshot. Maintenance visits idle shards at every step of a busy shard.
+#[derive(Default)]
+pub(super) struct GroupsCache(Mutex<(Weak<Snapshot>, Sharing, Arc<Groups>)>);
+
+impl GroupsCache {
+    pub(super) fn get(&self, sharing: Sharing, snapshot: &Arc<Snapshot>) -> Arc<Groups> {
+        let key = Arc::downgrade(snapshot);
+        let mut cached = self.0.lock();
+        if !cached.0.ptr_eq(&key) || cached.1 != sharing {
+            *cached = (key, sharing, Arc::new(sharing.groups(snapshot)));
+        }
+        Arc::clone(&cached.2)
     }
 }
 
