@@ -279,8 +279,10 @@ impl Changes {
             return Err(SearchError::Cancelled.into());
         }
         if watch.query.asks_for_definitions() {
-            while index.shard().maintain(&is_cancelled).map_err(SearchError::from)?
-                != Maintenance::Idle
+            // Later steps of maintenance, such as recompression, are wasted on a temporary index.
+            while index.shard().stats().segments_without_symbols > 0
+                && index.shard().maintain(&is_cancelled).map_err(SearchError::from)?
+                    != Maintenance::Idle
             {}
         }
         let limits = Limits {
