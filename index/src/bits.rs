@@ -49,7 +49,7 @@ impl Bits {
         }
     }
 
-    /// Adds the members of a compressed set. Those from `len` on are ignored.
+    /// Adds the members of a compressed set. Members outside `0..len` are ignored.
     pub(crate) fn insert_all(&mut self, others: &RoaringBitmap) {
         let mut others = others.iter();
         while let Some(range) = others.next_range() {
@@ -109,8 +109,8 @@ impl Bits {
         self
     }
 
-    /// Removes those of the `count` members from `first` on whose bit in `held` is zero. The first bit of `held`
-    /// belongs to `first`.
+    /// Intersects the range `first..first + count` with the bitmap `held`, whose bit 0 stands for `first`. Members
+    /// outside the range are unchanged.
     pub(crate) fn keep_from(&mut self, first: u32, count: u32, held: &[u64]) {
         for (word, from) in held.iter().zip((0..count).step_by(64)) {
             let others = !0u64 << (count - from).min(63) << u32::from(count - from >= 64);

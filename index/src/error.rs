@@ -11,9 +11,9 @@ pub enum IndexError {
     Io {
         /// Failed operation, such as `cannot write`.
         action: &'static str,
-        /// The file or folder.
+        /// File or folder on which the operation failed.
         path: PathBuf,
-        /// Error of the operating system.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The bytes of a file do not match its checksum or format.
@@ -21,7 +21,7 @@ pub enum IndexError {
     Damaged {
         /// Path of the damaged file.
         path: PathBuf,
-        /// Description of the mismatch.
+        /// The check that failed, for the error message.
         detail: String,
     },
     /// The file was written by a newer version.
@@ -53,7 +53,7 @@ pub enum IndexError {
     Source {
         /// Name of the repository.
         repository: String,
-        /// Error of the source.
+        /// The error that the [`crate::ContentSource`] returned.
         source: crate::ReadError,
     },
     /// The operation was cancelled.

@@ -3,14 +3,14 @@
 
 use crate::trigram::fold_byte;
 
-/// Number of rows of a sieve, and so of its bits for each unit.
+/// Number of rows of a sieve. Each unit has one bit in each row.
 pub(crate) const ROWS: usize = 24 << 10;
 
 /// Distinguishes characters in their original case from folded ones.
 const WRITTEN: u64 = 1 << 32;
 const HIGH_BITS: u32 = 0x8080_8080;
 
-/// Returns the row of [`folded_slots`].
+/// Returns the sieve row for a result of [`folded_slots`].
 #[inline]
 pub(crate) fn folded_row(slots: u32) -> usize {
     row(u64::from(slots))

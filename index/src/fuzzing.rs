@@ -57,7 +57,7 @@ pub fn lists(path: &Path, places: &[u32], lists: &[u8], units: u16) {
 /// Checks that a key decoded from arbitrary bytes encodes to the same bytes.
 ///
 /// # Panics
-/// If it encodes to others.
+/// If the bytes differ.
 pub fn key(bytes: &[u8]) {
     if let Some(key) = RankKey::decode(bytes) {
         assert_eq!(key.encode(), bytes);

@@ -1,6 +1,6 @@
 //! Limits and options of indexing, and control of its memory and priority.
 
-/// Indexing this many bytes of content can leave much freed memory with the C library.
+/// After indexing this many bytes of content, the allocator may hold enough freed memory to be worth releasing.
 const MUCH_CONTENT: u64 = 16 << 20;
 
 /// Options of a shard. The defaults suit machines of any size.
@@ -8,7 +8,7 @@ const MUCH_CONTENT: u64 = 16 << 20;
 pub struct ShardOptions {
     /// Threads for one update.
     pub threads: usize,
-    /// Size limit for contents. Of larger ones, only the paths are searchable.
+    /// Size limit for files. Larger files are searchable only by path.
     pub max_file_bytes: u64,
     /// Largest number of units (16 KiB of content each) in a segment. The memory for indexing and the duration of a
     /// merge grow with it.
@@ -77,7 +77,7 @@ pub fn yield_to_searches(nice: i32) {
     let _ = nice;
 }
 
-/// Calls [`release_memory`] after indexing much content.
+/// Calls [`release_memory`] if at least [`MUCH_CONTENT`] bytes were indexed.
 pub(crate) fn release_memory_of(content: u64) {
     if content >= MUCH_CONTENT {
         release_memory();

@@ -6,7 +6,7 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::IndexError;
 
-/// Number of results for each thread that may wait for an earlier one. It bounds their memory while a task is slow.
+/// Number of finished results per thread that may wait for an earlier task. This bounds memory while a task is slow.
 const WAITING_PER_THREAD: usize = 16;
 
 struct Queue<R, C> {

@@ -16,10 +16,10 @@ const MAX_WRITTEN_OUT: u32 = 2;
 /// but not letters, whose expansion would gain nothing.
 const MAX_FORMS: usize = 25;
 
-/// A trigram that spans two parts has at most this many bytes in each.
+/// A trigram that spans two subexpressions has at most this many bytes in each.
 const BORDER: usize = 2;
 
-/// Properties of all matches of a part of a pattern, in folded text.
+/// Properties of all matches of a subexpression, in folded text.
 #[derive(Clone, Debug)]
 pub(super) struct Info {
     /// The set of all strings that match, if it is small enough to list.
@@ -115,32 +115,30 @@ fn repeat(repetition: &Repetition) -> Info {
 }
 
 impl Info {
-    /// Describes a part that matches only the empty text.
+    /// Matches only the empty text.
     pub fn empty() -> Self {
         Self::exact(StringSet::empty_string())
     }
 
-    /// Describes a part that matches exactly these strings.
     pub fn exact(set: StringSet) -> Self {
         Self { prefix: set.clone(), suffix: set.clone(), exact: Some(set), grams: GramExpr::All }
     }
 
-    /// Describes a part of which only the prefixes and suffixes of its matches are known.
+    /// Every match starts with a string in `prefix` and ends with one in `suffix`. The text in between is unknown.
     pub fn between(prefix: StringSet, suffix: StringSet) -> Self {
         Self { exact: None, prefix, suffix, grams: GramExpr::All }
     }
 
-    /// Describes a part that can match anything.
     pub fn anything() -> Self {
         Self::between(StringSet::empty_string(), StringSet::empty_string())
     }
 
-    /// Describes a part that never matches, not even the empty text.
+    /// Never matches, not even the empty text.
     pub fn nothing() -> Self {
         Self { grams: GramExpr::Nothing, ..Self::anything() }
     }
 
-    /// Describes this part followed by another.
+    /// Concatenates two subexpressions.
     pub fn then(self, next: Self) -> Self {
         if let (Some(first), Some(second)) = (&self.exact, &next.exact)
             && let Some(both) = first.product(second)
@@ -174,7 +172,7 @@ impl Info {
         }
     }
 
-    /// Returns a condition on the grams that span both parts.
+    /// Returns a condition on the grams that span the boundary between `self` and `next`.
     fn border_with(&self, next: &Self) -> GramExpr {
         let ends = self.suffix.ends(BORDER);
         let starts = next.prefix.starts(BORDER);
@@ -190,7 +188,6 @@ impl Info {
         )
     }
 
-    /// Describes the alternation of this part and another.
     pub fn or(self, other: Self) -> Self {
         if matches!(self.grams, GramExpr::Nothing) {
             return other;
@@ -227,7 +224,7 @@ impl Info {
         }
     }
 
-    /// Describes matches that begin and end like those of this part, with anything in between.
+    /// Keeps the prefixes and suffixes of the matches, and allows any text between them.
     fn with_unknown_inside(self) -> Self {
         self.opened()
     }

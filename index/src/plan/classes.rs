@@ -18,8 +18,8 @@ fn slots(c: char) -> Vec<u8> {
     fold_char(c).encode_utf8(&mut buffer).bytes().map(fold_byte).collect()
 }
 
-/// Describes the bytes of a literal. Bytes that are not UTF-8 may be anything in folded text, since they can be a part
-/// of a character that folding replaces.
+/// Analyses a literal. Bytes that are not UTF-8 may become anything in folded text, since they can belong to a
+/// character that folding replaces.
 pub(super) fn literal(bytes: &[u8]) -> Info {
     let mut info = Info::empty();
     for chunk in bytes.utf8_chunks() {
@@ -61,7 +61,7 @@ fn unicode(class: &ClassUnicode) -> Info {
     }
 }
 
-/// Describes a class of bytes. A byte outside of ASCII may be a part of any character.
+/// Analyses a class of bytes. A non-ASCII byte may belong to any character.
 fn bytes(class: &ClassBytes) -> Info {
     if !class.is_ascii() {
         return Info::anything();

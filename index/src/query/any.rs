@@ -8,8 +8,8 @@ use super::parse::{find_pattern_type, parse, read};
 use super::qualifiers::Qualifier;
 use crate::ticket::TicketKind;
 
-/// Returns the queries that a `type:any` query stands for, each for one kind of document. Kinds to which a qualifier
-/// does not apply have none.
+/// Expands a `type:any` query into one query per kind of document. A kind is skipped if one of the qualifiers does not
+/// apply to it.
 ///
 /// # Errors
 /// Returns an error if the query is invalid, or if no kind supports all of its qualifiers.

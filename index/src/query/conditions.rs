@@ -34,7 +34,7 @@ pub struct Condition {
     pub position: Range<usize>,
 }
 
-/// Returns the conditions of a query for code. There are none if the query is invalid.
+/// Returns the conditions of a code query, or an empty list if the query is invalid.
 #[must_use]
 pub fn conditions(input: &str, options: &ParseOptions<'_>) -> Vec<Condition> {
     let read = find_pattern_type(input).map(|pattern_type| read(input, pattern_type, options));

@@ -207,7 +207,7 @@ fn phrase(input: &str) -> Vec<Token> {
             && let Ok(own) = tokens(word, PatternType::Literal)
         {
             found.extend(own.into_iter().map(|token| shifted(token, start)));
-            // The phrase keeps only the white space after a removed qualifier.
+            // Of the white space around a removed qualifier, the phrase keeps only the part after it.
             gap = start + word.len();
             continue;
         }

@@ -123,20 +123,20 @@ pub enum Filter {
 /// How a search treats forks or archived repositories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Inclusion {
-    /// They are searched along with all other repositories.
+    /// Searches forks or archived repositories along with all others, as in `fork:yes`.
     Yes,
-    /// They are excluded.
+    /// Skips forks or archived repositories, as in `fork:no`.
     No,
-    /// All other repositories are excluded.
+    /// Searches only forks or archived repositories, as in `fork:only`.
     Only,
 }
 
 /// Who may read a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Visibility {
-    /// Everyone may read it.
+    /// Everyone may read the repository.
     Public,
-    /// Only some users may read it.
+    /// Only some users may read the repository.
     Private,
 }
 

@@ -1,4 +1,4 @@
-//! Cuts the lines around matches, as they are returned.
+//! Extracts the lines around matches into the chunks of a result.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub(crate) struct ChunkOptions {
     pub(crate) hits: usize,
     /// Whether every match in a long line gets a chunk, and not only the first.
     pub(crate) every_hit: bool,
-    /// Start and end of bytes within one piece whose lines are returned with those of the matches.
+    /// Byte range of a passage, which lies within one piece. Its lines are returned with those of the matches.
     pub(crate) passage: Option<(u32, u32)>,
 }
 
@@ -59,7 +59,7 @@ impl Stretch {
         if self.range != (0..self.bytes.len()) {
             self.bytes = Arc::new(self.text().to_vec());
         }
-        // This copies the bytes if they are a unit that others use.
+        // This copies the bytes if the unit is shared.
         Arc::make_mut(&mut self.bytes).extend_from_slice(text);
         self.range = 0..self.bytes.len();
     }
@@ -73,7 +73,7 @@ struct Column {
 }
 
 impl Column {
-    /// Moves past the text that follows.
+    /// Advances the column over `text`.
     fn pass(&mut self, text: &[u8]) {
         let line = line_start(text, text.len());
         if line > 0 {
@@ -319,7 +319,7 @@ impl Group {
     }
 }
 
-/// Finder of the lines around hits, which must ascend.
+/// Finds the lines around hits. The hits must be passed in ascending order.
 struct Lines<'a> {
     text: &'a [u8],
     context: usize,
@@ -375,7 +375,7 @@ fn line_end(text: &[u8], at: usize) -> usize {
 }
 
 /// Returns the part of a group's lines that fits into a chunk, and whether the hits outside of it get chunks too. If a
-/// line exceeds the limit, as in a file of one line, the text around the first matches usually stands for all.
+/// line exceeds the limit, as in a minified file, usually only the text around the first matches is returned.
 fn keep(
     lines: Range<usize>,
     has_long_line: bool,
@@ -427,7 +427,7 @@ fn boundary(text: &[u8], at: usize) -> usize {
     (at.saturating_sub(3)..=at).rev().find(|at| !is_inside(*at)).unwrap_or(at)
 }
 
-/// Counter of lines and columns, which moves forwards.
+/// Tracks the line and column while moving forwards through a text.
 struct Cursor<'a> {
     stretch: &'a Stretch,
     /// Offset in the text, at the start of a character.

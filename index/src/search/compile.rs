@@ -55,7 +55,7 @@ pub fn history_kind(query: &str) -> Option<HistoryKind> {
     query::history_kind(query, &ParseOptions::new(&Linguist))
 }
 
-/// Reads a query as users of other tools may have meant it, for one that finds nothing.
+/// Translates a query from the syntax of other search tools. Use this when the query as typed has no results.
 pub fn meant(query: &str) -> Meant {
     query::meant(query, &ParseOptions::new(&Linguist))
 }
@@ -93,7 +93,7 @@ pub fn of_each_kind(text: &str) -> Result<EachKind, SearchError> {
 pub fn depends_on_time(query: &str) -> bool {
     let now = ParseOptions::new(&Linguist);
     let later = ParseOptions { now: now.now + YEAR, ..now };
-    // Dates occur only in filters, which have a colon. Most queries are not parsed twice for nothing.
+    // Dates occur only in filters, which have a colon. Checking for one saves parsing most queries twice.
     query.contains(':') && parse(query, &now) != parse(query, &later)
 }
 
@@ -137,7 +137,7 @@ pub(crate) struct Atom {
     pub(crate) field: Option<Field>,
     /// Folded text of a literal, for ranking and for finding definitions by name.
     pub(crate) folded: Option<String>,
-    /// Whether matches are shown. They are not under a NOT.
+    /// Whether matches are shown; false under a NOT.
     pub(crate) positive: bool,
 }
 

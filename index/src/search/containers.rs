@@ -16,7 +16,7 @@ pub(super) struct Containers<'a> {
     symbols: &'a [StoredSymbol],
     segment: u32,
     document: u32,
-    /// Read when a symbol first needs it.
+    /// Loaded on first use.
     packages: Option<Packages>,
 }
 

@@ -11,8 +11,8 @@ use crate::symbols::Extractor;
 
 const NO_DEFINITIONS: &str = "no-definitions";
 
-/// Returns an alert if definitions are requested, and are indexed for none of the languages concerned: those in the
-/// query, or else those of all files that pass its filters.
+/// Returns an alert if the query asks for definitions, but none of its languages has definitions indexed. If the query
+/// names no language, the languages of all files that pass its filters are checked.
 pub(super) fn alert(query: &Compiled, segments: &[SegmentCandidates<'_>]) -> Option<Alert> {
     if !query.asks_for_definitions() {
         return None;
@@ -45,7 +45,7 @@ pub(super) fn alert(query: &Compiled, segments: &[SegmentCandidates<'_>]) -> Opt
     })
 }
 
-/// Returns languages of which every match has one; empty if the query does not restrict them.
+/// Returns the languages to which the expression restricts its matches; empty if any language can match.
 fn asked_for(query: &Compiled, expr: &Expr) -> Vec<Language> {
     match expr {
         Expr::Filter(number) => match &query.filters[*number] {
@@ -69,7 +69,8 @@ fn asked_for(query: &Compiled, expr: &Expr) -> Vec<Language> {
     }
 }
 
-/// Returns the programming languages of files for [`alert`], or a single one as soon as its definitions are indexed.
+/// Returns the programming languages of the files, for [`alert`]. If definitions are indexed for one of the languages,
+/// returns only that language.
 pub(super) fn languages_of(files: impl Iterator<Item = Option<Language>>) -> Vec<Language> {
     let mut found = BTreeSet::new();
     for language in files.flatten() {

@@ -12,8 +12,8 @@ use crate::query::QueryError;
 use crate::query::regex::{compile_syntax, syntax};
 use crate::query::tree::Pattern;
 
-/// Maximum number of bytes times [`weight`] to search without a check of the clock. In the worst case, that takes some
-/// tenths of a second.
+/// Maximum work, in bytes times [`weight`], between two checks of the clock. In the worst case, it takes some tenths of
+/// a second.
 const UNCHECKED_WORK: usize = 1 << 24;
 /// Minimum number of bytes between two checks of the clock, however slow the expression is.
 const SHORTEST_STEP: usize = 4 << 10;

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use super::response::FacetValue;
 
-/// Returns the `most` most frequent values, ties by value.
+/// Returns up to `most` values, the most frequent first. Ties are ordered by value.
 pub(super) fn most_frequent(
     values: impl IntoIterator<Item = (String, u64)>,
     most: usize,
@@ -12,7 +12,7 @@ pub(super) fn most_frequent(
     listed(values, most, |a, b| b.count.cmp(&a.count).then_with(|| a.value.cmp(&b.value)))
 }
 
-/// Returns the `most` last values, which suits months.
+/// Returns up to `most` values that sort last. For months, these are the newest.
 pub(super) fn newest(
     values: impl IntoIterator<Item = (String, u64)>,
     most: usize,

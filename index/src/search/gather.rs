@@ -57,7 +57,7 @@ impl From<SearchResponse> for Ending {
 }
 
 impl Ending {
-    /// Returns the answer that this belongs to, without its results and steps.
+    /// Converts the ending to a response without results and steps.
     pub fn into_response(self, elapsed: Duration) -> SearchResponse {
         let next = self.next.and_then(|next| cursor_at(&self.pinned, next.window, next.within));
         SearchResponse { next, pinned: self.pinned, ..self.summary.into_response(elapsed) }
@@ -91,7 +91,7 @@ pub struct Gather {
     before: HashMap<u32, u64>,
     /// Merged repositories that are indexed in parts, in order. `None` until all sources have reported theirs.
     united: Option<VecDeque<Ranked>>,
-    /// Number of these that this page and earlier ones have taken.
+    /// Number of merged repositories that this page and earlier pages have taken.
     united_taken: usize,
 }
 
@@ -105,12 +105,12 @@ struct Source {
     parts: Vec<Ranked>,
     /// Results taken from this source, by [`RankKey::identity`](super::RankKey::identity). Cleared when it ends.
     taken: Vec<u128>,
-    /// Cursor of the state that it searches; empty until it reports one.
+    /// Cursor of the index state that the source searches; empty until the source reports it.
     pinned: String,
     /// Position after the last result taken.
     at: Place,
     progress: Progress,
-    /// Its ending, unless more results are requested.
+    /// The ending of a paused source, which applies unless more results are requested.
     paused: Option<Ending>,
     end: Option<End>,
 }

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Bytes held by all searches of the process.
 static ALL: AtomicUsize = AtomicUsize::new(0);
-/// The limit divided by this is the limit of one search.
+/// One search may use at most `1 / SHARES` of the limit.
 const SHARES: usize = 4;
 
 /// Bytes of results that one search holds. They count until this is dropped.

@@ -19,7 +19,8 @@ use crate::query::regex::DFA_SIZE_LIMIT;
 const CACHE_RESETS: usize = 3;
 /// Minimum number of bytes searched per new DFA state; a DFA with fewer is slow.
 const BYTES_PER_STATE: usize = 10;
-/// Number of NFA states that cost one step when a DFA state may have to be built. Mostly it exists already.
+/// Building a DFA state is charged one step per this many NFA states. The charge is low because most DFA states are
+/// already cached.
 const STATES_PER_STEP: usize = 16;
 /// Number of bytes whose steps are counted together.
 const BYTES_PER_COUNT: usize = 4 << 10;
@@ -74,8 +75,7 @@ impl From<Stopped> for Halt {
 }
 
 impl Interruptible {
-    /// Compiles an expression. Returns `None` if that fails, which it does not for syntax that compiled for another
-    /// search.
+    /// Compiles an expression. Returns `None` on failure, which cannot happen if the ordinary engine has compiled it.
     pub(super) fn new(syntax: &Hir) -> Option<Self> {
         let compile = |reverse| {
             let config = thompson::Config::new()

@@ -56,7 +56,8 @@ pub(super) fn reasons(running: Running) -> Vec<Skipped> {
         // A cancelled search returns an error instead.
         Some(Stop::Cancelled) | None => {}
     }
-    // If the index has no such documents, no repository has the revision, and yet nothing is missing.
+    // Tickets are stored under an internal branch. If no repository has that branch, there are no tickets, so no
+    // results are missing.
     let unknown = match query.about {
         About::Code | About::Any => unknown_revisions(query, snapshots, &request.visible),
         About::Tickets(_) => Vec::new(),

@@ -6,7 +6,7 @@ use super::pace::{Pace, Stopped};
 /// Number of bytes searched between two checks of the time. Steps are shorter for a regular expression with many
 /// states, which can take a microsecond per byte.
 const STEP: usize = 64 << 10;
-/// Limit on the match length of a pattern for steps of a fixed size, since each step reads that far beyond its end.
+/// Steps of a fixed size are used only if a match is at most this long, since each step reads that far beyond its end.
 const LONGEST: usize = 4 << 20;
 /// Number of bytes after a match that can decide whether it is one: `\b` and `$` look at one character.
 const LOOK_AHEAD: usize = 4;

@@ -65,7 +65,7 @@ pub(crate) struct Order {
     /// Unread segments, by ascending highest prior.
     waiting: Vec<UnreadSegment>,
     taken: usize,
-    /// Replaces all of the above in a search of the history.
+    /// Used instead of the other fields in a history search.
     by_time: Option<NewestFirst>,
 }
 

@@ -30,7 +30,7 @@ impl<'a> Pace<'a> {
         Self { budget, workers: None, left: Cell::new(STEPS_PER_CHECK) }
     }
 
-    /// Counts steps before they are done, and checks the clock after many.
+    /// Charges `steps` of work in advance, and checks the clock every [`STEPS_PER_CHECK`] steps.
     #[inline]
     pub(crate) fn take(&self, steps: usize) -> Result<(), Stopped> {
         match self.left.get().checked_sub(steps) {

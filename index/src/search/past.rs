@@ -25,7 +25,7 @@ const MAX_COMMITS: usize = 64;
 const PENDING: &str = "the files of this commit are still being read in these repositories; ask \
     again to continue, or raise `timeout:`";
 
-/// The message for a name that no repository has. Nodes of earlier versions use it for commits too.
+/// The message for a revision name that no repository has. Nodes of earlier versions use it for commits too.
 pub(super) const NOT_INDEXED: &str =
     "no repository that you may see has this revision in the index";
 pub(super) const NOT_IN_HISTORY: &str =

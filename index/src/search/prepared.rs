@@ -25,37 +25,37 @@ impl PreparedQuery {
         compile_query(text).map(Self)
     }
 
-    /// The kind of documents that it searches.
+    /// The kind of documents that the query searches.
     pub fn about(&self) -> About {
         self.0.about
     }
 
-    /// The kind of results, if it searches the history.
+    /// The kind of results of a history query; `None` for other queries.
     pub fn history(&self) -> Option<HistoryKind> {
         self.0.history
     }
 
-    /// Its options, such as `count:`.
+    /// The query's options, such as `count:`.
     pub fn options(&self) -> &QueryOptions {
         &self.0.options
     }
 
-    /// Whether it is a question in plain English.
+    /// Whether the query is a question in plain English.
     pub fn is_question(&self) -> bool {
         self.0.question.is_some()
     }
 
-    /// Whether it filters files by the author or date of their last change.
+    /// Whether the query filters files by the author or date of their last change.
     pub fn asks_for_changes(&self) -> bool {
         self.0.asks_for_changes()
     }
 
-    /// Whether it needs the symbols of files.
+    /// Whether the query needs the symbols of files.
     pub fn asks_for_definitions(&self) -> bool {
         self.0.asks_for_definitions()
     }
 
-    /// Returns false if its filters exclude the whole repository.
+    /// Returns false if the query's filters exclude the whole repository.
     pub fn covers(&self, repository: &RepositoryInfo, texts: &ForgeTexts) -> bool {
         may_match(&self.0, &self.0.expr, (repository, texts)) != Some(false)
     }

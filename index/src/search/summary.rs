@@ -1,4 +1,4 @@
-//! Counts, facets and all else that a search returns besides its results, and how several searches merge them.
+//! The part of a response besides its results, such as counts and facets, and how it is merged across searches.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -17,18 +17,18 @@ use crate::document::OmitReason;
 use crate::query::AlertCode;
 use crate::query::past::is_past;
 
-/// What a search returns besides its results, in a form for other processes.
+/// A response without its results, serialisable for other nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Summary {
-    /// Counts.
+    /// Numbers of matches, lines and documents found.
     pub counts: Counts,
     /// See [`SearchResponse::complete`].
     pub complete: bool,
     /// Reasons why results may be missing.
     pub skipped: Vec<Skipped>,
-    /// Indexes into `skipped` of the entries with [`SkipReason::RepositoryNotIndexed`]. Their reason there is
-    /// [`SkipReason::IndexStale`], since earlier versions cannot read a reason that they lack.
+    /// Indexes into `skipped` of the entries with [`SkipReason::RepositoryNotIndexed`]. These entries are sent as
+    /// [`SkipReason::IndexStale`], since earlier versions cannot decode the newer reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unindexed: Vec<usize>,
     /// Hints about the query, except for the alert that follows from `archived`.
@@ -161,7 +161,7 @@ impl Together {
         self.counts.matches.add(counts.matches);
         self.counts.lines.add(counts.lines);
         self.counts.documents.add(counts.documents);
-        // Known reasons are judged in `response`, when all sources have given theirs.
+        // If a source gives reasons for being incomplete, `response` evaluates them after all sources have ended.
         self.complete &= complete || !skipped.is_empty();
         self.said += 1;
         skipped.into_iter().for_each(|skipped| self.skip(skipped));

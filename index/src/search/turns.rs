@@ -29,7 +29,7 @@ struct Waiter {
     is_next: AtomicBool,
 }
 
-/// A processor, held until the drop.
+/// The right to use one processor, released on drop.
 pub(crate) struct Turn<'a>(&'a Turns);
 
 impl Drop for Turn<'_> {
@@ -56,8 +56,8 @@ impl Turns {
         Turn(self)
     }
 
-    /// Releases a processor whose [`Turn`] goes on. [`take_again`](Self::take_again) must be called before the turn
-    /// ends.
+    /// Releases the processor without ending the [`Turn`]. [`take_again`](Self::take_again) must be called before the
+    /// turn is dropped.
     pub(crate) fn give_back(&self) {
         let mut state = self.state.lock();
         match self.next(&mut state) {
@@ -141,7 +141,8 @@ mod tests {
         }
     }
 
-    /// Returns the order in which searches are served that arrive, by these callers, while the only processor is taken.
+    /// Queues one search for each entry of `callers` while the only processor is busy, and returns the order in which
+    /// they are served.
     fn served(callers: &[u64], leave: impl FnOnce(&Turns, Turn<'_>)) -> Vec<usize> {
         let turns = Turns::new(1);
         let order = Mutex::new(Vec::new());

@@ -17,7 +17,7 @@ pub(super) struct Missed {
     pub(super) archived: Vec<String>,
 }
 
-/// Finds the repositories concerned; `is_asked` returns whether the search covers a repository's shard.
+/// Finds the unindexed repositories that may match. `is_asked` returns whether the search covers a repository's shard.
 pub(super) fn missed(
     query: &Compiled,
     request: &SearchRequest,

@@ -1,4 +1,4 @@
-//! Keeps the texts in which a search has found matches, since its results are made from them.
+//! Caches the decompressed units in which a search has found matches, for building its results.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ impl UnitCache {
         self.0.lock().get(&unit).cloned()
     }
 
-    /// Returns `None` if no text is kept.
+    /// Returns `None` if the cache is empty.
     pub(super) fn filled(&self) -> Option<&Self> {
         let is_empty = self.0.lock().is_empty();
         (!is_empty).then_some(self)

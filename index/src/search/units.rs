@@ -16,9 +16,10 @@ use crate::shard::snapshot::Loaded;
 /// With this many units left, reading a further list costs more than it saves.
 const FEW_UNITS: u32 = 4;
 
-/// With this many rows, the sieve excludes as many units as all lists after the first few would.
+/// If a plan has at least this many sieve rows, the sieve excludes as many units as the lists after the first
+/// [`FEW_LISTS`] would.
 const MANY_ROWS: usize = 8;
-/// Number of lists read before such a sieve.
+/// Number of lists that are read if a plan has [`MANY_ROWS`] sieve rows.
 const FEW_LISTS: usize = 3;
 
 /// Returns the units with texts of visible repositories, or `None` if all are visible.
@@ -111,8 +112,8 @@ struct UnitReader<'a> {
     bytes: u64,
     /// Units without lists, which always remain candidates.
     always: Bits,
-    /// Units with visible texts, or `None` for all. Restricting intermediate results to them decides which lists are
-    /// read.
+    /// Units with visible texts, or `None` for all. Intermediate results are restricted to these units, so that hidden
+    /// texts do not influence which lists are read.
     seen: Option<&'a Bits>,
 }
 

@@ -60,7 +60,7 @@ pub(crate) struct Verified {
     /// For a question, the bytes whose lines are shown. The hits lie in these lines.
     pub(crate) passage: Option<Range<u32>>,
     pub(crate) score: f32,
-    /// The result as its output wrote it, if that happened during verification.
+    /// The serialised result, if the output already produced it during verification.
     pub(crate) written: Option<Vec<u8>>,
 }
 
@@ -102,7 +102,8 @@ pub(crate) struct Verifier<'a> {
     /// Segment and number of the content in `whole`.
     whole_of: Option<(u32, u32)>,
     pub(super) found: Vec<Option<AtomMatches>>,
-    /// By atom, the matches in the latest content that has several documents, with its segment and number.
+    /// For each atom, the cached matches of the last content that several documents share, keyed by segment and content
+    /// number.
     shared: Vec<Option<((u32, u32), AtomMatches)>>,
 }
 
@@ -129,7 +130,7 @@ impl<'a> Verifier<'a> {
         }
     }
 
-    /// Reuses the kept texts instead of reading them again.
+    /// Reads units from `kept` if possible, instead of decompressing them again.
     pub(super) fn with_cache(self, kept: Option<&'a UnitCache>) -> Self {
         Self { kept, ..self }
     }
@@ -316,7 +317,7 @@ impl<'a> Verifier<'a> {
             self.cache.push((NO_UNIT, Arc::default()));
         }
         let entry = &mut self.cache[slot];
-        // If reading fails, the slot must not pass for its previous unit.
+        // Invalidate the slot first, so that it is not mistaken for its previous unit if reading fails.
         entry.0 = NO_UNIT;
         match kept {
             Some(text) => entry.1 = text,

@@ -25,7 +25,7 @@ const HISTORY_NARROWING: usize = 2;
 
 pub(super) enum Codec<'a> {
     Code(Compressor<'a>),
-    /// With the buffer for [`compress_quickly`].
+    /// Holds the buffer for [`compress_quickly`].
     Quick(Vec<u8>),
     History(ZstdCompressor),
     Temporary,

@@ -27,7 +27,7 @@ const BATCH: usize = 128;
 pub(crate) struct NewDocument {
     pub(crate) repository: RepositoryId,
     pub(crate) entry: FileEntry,
-    /// Facts from an earlier segment, which are then not determined again.
+    /// Facts copied from an existing segment, so that they need not be computed again.
     pub(crate) known: Option<StoredFacts>,
 }
 
@@ -125,7 +125,7 @@ impl Builder<'_> {
         });
         let batches = batches(&order, &owners);
         let is_large = contents.len() >= SAMPLED_TEXTS;
-        // Someone waits for new code, so it becomes searchable first and small later.
+        // Compress new code quickly, so that it is searchable sooner. It is recompressed later.
         let is_quick =
             is_large && self.layout == Layout::Code && matches!(self.source, Source::Repository(_));
         let dictionary = match is_large && !is_quick {
@@ -374,8 +374,10 @@ fn encoding_of_binary(document: &NewDocument) -> Option<Encoded> {
     }
 }
 
-/// Groups documents by content, and sorts the documents of a content by repository and path. Repositories share a
-/// content only if they may, and if each of them has it: one whose object could not be read does not get another's text.
+/// Groups documents by content, and sorts the documents of a content by repository and path.
+///
+/// Repositories share a content only if the source allows it and each of them supplied the content. A repository whose
+/// object could not be read never gets another repository's text.
 fn group(documents: &[NewDocument], source: Source) -> (Vec<Content>, Vec<u32>) {
     let mut of: HashMap<_, Vec<u32>> = HashMap::new();
     for (number, document) in documents.iter().enumerate() {

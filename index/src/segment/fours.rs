@@ -1,7 +1,7 @@
-//! Drops the repeated groups of four bytes from the text of a unit.
+//! Removes repeated four-byte windows from the text of a unit.
 //!
-//! Source code repeats most of them within a unit. Looking one up in a small table is cheaper than setting its bits in
-//! the trigram set and the sieve again.
+//! Source code repeats most of its windows within a unit. Looking a window up in a small table is cheaper than setting
+//! its bits in the trigram set and the sieve again.
 
 use crate::fourgram::{folded_ascii_slots, folded_slots};
 
@@ -22,8 +22,8 @@ impl NewFours {
         fours
     }
 
-    /// Returns every four adjacent bytes of a text, without most of those that the unit has already, and their
-    /// [`folded_slots`].
+    /// Returns the four-byte windows of a text and their [`folded_slots`]. Most windows that already occurred in the
+    /// unit are omitted.
     pub(super) fn of(&mut self, text: &[u8]) -> (&[[u8; 4]], &[u32]) {
         if self.new.len() < text.len() {
             self.new.resize(text.len(), [0; 4]);
@@ -47,7 +47,7 @@ impl NewFours {
     }
 
     pub(super) fn end_unit(&mut self) {
-        // An empty entry holds a number that has another hash.
+        // An entry is empty if it holds a value that does not hash to it. That is 0, except in the entry for 0 itself.
         self.latest.fill(0);
         self.latest[hash(0)] = 1;
     }

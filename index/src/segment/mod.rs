@@ -200,7 +200,7 @@ impl Segment {
         })
     }
 
-    /// Returns the documents with each prior. These priors do not depend on a query.
+    /// Returns the documents grouped by the part of their prior that does not depend on the query.
     pub(crate) fn base_priors(&self, view: &View) -> &[(u8, Bits)] {
         self.base_priors.get_or_init(|| {
             let mut classes: BTreeMap<u8, Bits> = BTreeMap::new();
@@ -439,7 +439,7 @@ impl<'a> View<'a> {
         Ok((self.content_id(blob)?, encoding))
     }
 
-    /// Whether a file would be read now as it was, with the encoding that its repository specifies. In a segment
+    /// Whether decoding a file with the encoding that its repository specifies would give the stored text. In a segment
     /// without encoding records, this checks the text.
     pub(crate) fn is_read_as(
         &self,

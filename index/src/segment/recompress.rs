@@ -1,7 +1,7 @@
-//! Copies a segment that was compressed quickly into a smaller one.
+//! Rewrites a quickly compressed segment with stronger compression.
 //!
-//! Only the stored bytes of the units change. All numbers stay, so the lists are copied as they are, and the live set
-//! and the symbols belong to the copy too.
+//! Only the stored bytes of the units change. Units, blobs and documents keep their numbers, so the lists are copied
+//! unchanged, and the live set and the symbols remain valid for the copy.
 
 use std::ops::Range;
 use std::path::Path;

@@ -63,7 +63,7 @@ impl SieveBuilder {
         Self { unit: Box::new([0; WORDS]), ended: Vec::new(), with_upper_case: Vec::new() }
     }
 
-    /// Adds the first three bytes of a text, which no four bytes end with.
+    /// Adds the first three bytes of a text, since no four-byte window ends with them.
     pub(crate) fn add_start(&mut self, [a, b, c]: [u8; 3]) {
         self.set(written_row([0, a, b, c]));
     }

@@ -6,7 +6,7 @@ use super::build::NewDocument;
 use super::{LastUnit, View};
 use crate::document::{ContentReader, ContentSource, ReadError, RepositoryId};
 
-/// For each repository that may share contents with others, one that stands for all of them.
+/// Maps each repository that may share contents with others to the representative of its group.
 pub(crate) type Groups = HashMap<RepositoryId, RepositoryId>;
 
 /// A source of texts. A document's text only comes from what its own repository supplied.

@@ -69,7 +69,7 @@ pub(crate) struct SymbolWriter {
     starts: Vec<u32>,
     symbols: Vec<u8>,
     gaps: Vec<u8>,
-    /// Version of the extractor that the file names.
+    /// Extractor version to record in the file.
     pub(crate) version: u32,
 }
 
@@ -360,8 +360,8 @@ impl SymbolFile {
         Ok(blobs)
     }
 
-    /// Returns the blobs that define a symbol whose folded name starts with `prefix` and is longer. Returns none if too
-    /// many names do, since each then says little.
+    /// Returns the blobs that define a symbol whose folded name starts with `prefix` and is longer. The result is empty
+    /// if too many names match, since such a prefix is useless for ranking.
     pub(crate) fn defining_prefix(&self, prefix: &str) -> Result<Vec<u32>, IndexError> {
         let mut blobs = Vec::new();
         for part in &self.parts {

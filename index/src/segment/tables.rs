@@ -87,7 +87,7 @@ pub(crate) struct Meta {
 }
 
 impl Meta {
-    /// `path` is the segment's, for an error.
+    /// `path` is the segment's path, which is used only in errors.
     pub(super) fn encode(&self, path: &Path) -> Result<Vec<u8>, IndexError> {
         serde_json::to_vec(self)
             .map_err(|error| IndexError::io("cannot encode", path)(error.into()))

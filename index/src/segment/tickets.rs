@@ -10,9 +10,9 @@ use crate::document::RepositoryId;
 use crate::ticket::{Attribute, SHOWN_WITH, Test, attributes};
 use crate::trigram::fold;
 
-/// Seconds of half a year. Such periods order tickets by age before their text is read.
+/// Half a year in seconds. Tickets are ordered by age in periods of this length before their text is read.
 const PERIOD: u32 = 15_778_800;
-/// The first half of the year 2000. Earlier changes count as of this period, and those after the last one as of that.
+/// The first half of the year 2000. Times are clamped to the [`PERIODS`] periods that start here.
 const FIRST_PERIOD: u32 = 60;
 const PERIODS: u32 = 64;
 
@@ -21,7 +21,7 @@ const PERIODS: u32 = 64;
 pub(crate) struct Tickets {
     /// Documents by attribute, as written in paths, with case folded.
     by_attribute: HashMap<Box<str>, Vec<u32>>,
-    /// Creation times with their documents, earliest first; `updated` is alike.
+    /// Creation times with their documents, earliest first. `updated` has the same layout.
     created: Vec<(u32, u32)>,
     updated: Vec<(u32, u32)>,
     /// Documents by the period of their last change.

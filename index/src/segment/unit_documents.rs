@@ -2,8 +2,8 @@
 
 use super::View;
 
-/// The documents of each unit in one array. A search for a common word needs those of most units, and following units
-/// to pieces, blobs and documents would wait for memory at every step.
+/// The documents of each unit in one array. A search for a common word needs the documents of most units, and following
+/// units to pieces, blobs and documents would cause a cache miss at every step.
 pub(crate) struct UnitDocuments {
     /// Start of each unit's documents in `documents`, and the end of the last.
     starts: Vec<u32>,

@@ -21,7 +21,7 @@ impl Compiled {
         if self.history.is_some() { commit::file_path(path) } else { Some(path) }
     }
 
-    /// Takes a set of files. If the results are commits, returns the commits that changed one of them.
+    /// For `type:commit`, expands a set of files to the commits that changed them. Otherwise returns the set unchanged.
     pub(crate) fn of_files(&self, view: &View, mut files: Bits) -> Bits {
         if self.history != Some(HistoryKind::Commit) {
             return files;

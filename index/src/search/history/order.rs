@@ -6,9 +6,9 @@ use std::collections::BinaryHeap;
 use crate::search::candidates::SegmentCandidates;
 use crate::search::order::Candidate;
 
-/// Number of candidates that are listed at least at a time.
+/// Minimum number of candidates that are listed at a time.
 const STEP: usize = 256;
-/// With fewer than one candidate per so many commits, sorting the candidates is faster than visiting all commits.
+/// With fewer than one candidate per `SPARSE` commits, sorting the candidates is faster than visiting all commits.
 const SPARSE: usize = 8;
 
 #[derive(Default)]
@@ -57,7 +57,8 @@ impl NewestFirst {
         self.next.extend(next.map(|(place, commit)| (commit.seconds, segment, place)));
     }
 
-    /// Lists further candidates, always all of one second. Returns whether any were left.
+    /// Lists further candidates. Commits with the same timestamp are always listed together. Returns whether any
+    /// candidates were left.
     pub(crate) fn list_more(&mut self, segments: &[SegmentCandidates]) -> bool {
         let mut found = Vec::new();
         let mut last = None;

@@ -13,7 +13,7 @@ use crate::segment::symbols::folded_name;
 use crate::segment::tables::PATH_BLOCK;
 use crate::trigram::gram;
 
-/// What the index says about the terms in one segment.
+/// The index's data on a question's terms in one segment.
 pub(super) struct Lookup<'a> {
     pub(super) segment: &'a SegmentCandidates<'a>,
     /// The documents that the caller may see and that pass the filters. Nothing else is counted.
@@ -28,7 +28,7 @@ pub(super) struct Lookup<'a> {
     pub(super) in_name: Vec<Bits>,
     /// Documents with each term in the name of a folder.
     pub(super) in_folder: Vec<Bits>,
-    /// Documents that define each term, joined with a neighbouring term.
+    /// For each term, the documents that define a name made of the term and a neighbouring term.
     pub(super) defining: Vec<Bits>,
     /// Documents that define each name of the question.
     pub(super) named: Vec<Bits>,
@@ -85,7 +85,7 @@ impl<'a> Lookup<'a> {
         Ok(())
     }
 
-    /// Returns those of the units that have every trigram of a text.
+    /// Returns the subset of the units that have every trigram of a text.
     fn containing(
         &mut self,
         lists: &ListReader,

@@ -11,14 +11,16 @@ use crate::search::verify::{Interrupted, Verified, Verifier};
 
 /// Number of results that are compared with the question.
 const COMPARED: usize = 30;
-/// Length of the beginning of a file that stands for all of it, in bytes.
+/// Only this many bytes at the start of a file are used for its vector.
 const BEGINNING: u32 = 4_000;
-/// The words of the path count once more for each this many bytes of text. More would drown a short text.
+/// The words of the path are counted once more for every this many bytes of text. A fixed, higher count would outweigh
+/// a short text.
 const BYTES_PER_PATH: usize = 1_200;
 /// Number of results that a thread compares at a time.
 const BATCH: usize = 4;
 
-/// Raises the best scores. No score falls, so the other results stay behind. Of equal results, the first ones are taken.
+/// Adds a similarity bonus to the best [`COMPARED`] results; ties at the cut-off go to earlier results. The bonus is
+/// never negative, so these results stay ahead of the rest.
 pub(super) fn raise_best(
     question: &Question,
     running: Running,
@@ -42,7 +44,8 @@ pub(super) fn raise_best(
     running.workers.map(best, BATCH, state, raise).into_iter().collect()
 }
 
-/// High scores of terms are spread apart, so that meaning decides mostly where a question lacks the words of the code.
+/// Combines the term score with the similarity. The quadratic term widens the gaps between high term scores, so that
+/// similarity matters most when few words of the question occur in the code.
 fn combined(of_terms: f32, similarity: f32) -> f32 {
     let strong = of_terms.max(0.0);
     of_terms + strong * strong / PARAMETERS.strong_terms + PARAMETERS.meaning * similarity.max(0.0)

@@ -17,7 +17,8 @@ use crate::symbols::SymbolKind;
 /// Only this many pieces of a large document are read, so that it does not use up the budget.
 pub(super) const MAX_PIECES: usize = 6;
 
-/// What was found in a document. It does not depend on the weights of the terms, which are not final yet.
+/// The terms, passages and definitions found in a document. They do not depend on the weights of the terms, which are
+/// not final yet.
 pub(super) struct Reading {
     pub(super) candidate: Candidate,
     /// Ascending and without overlaps.
@@ -58,13 +59,13 @@ pub(super) enum Role {
 
 /// A sample of how far trigram lists overstate the frequency of terms.
 pub(super) struct PieceTerms {
-    /// Those that the trigram lists promised.
+    /// Terms that the piece may contain, according to the trigram lists.
     pub(super) listed: TermSet,
     pub(super) found: TermSet,
 }
 
 impl Role {
-    /// Returns how much a term in the name of such a definition counts.
+    /// Returns the weight of a term in the name of this kind of definition.
     pub(super) fn factor(self) -> f32 {
         if self == Self::Other { PARAMETERS.other_definition } else { 1.0 }
     }

@@ -142,7 +142,7 @@ impl<'a> Scorer<'a> {
         })
     }
 
-    /// Returns the weighted sum of a function of each term's number.
+    /// Returns the sum of `weight * value(number)` over the terms with a positive number.
     fn sum(&self, numbers: &PerTerm, value: impl Fn(f32) -> f32) -> f32 {
         let terms = self.weights.iter().zip(numbers).filter(|(_, number)| **number > 0.0);
         terms.map(|(weight, number)| weight * value(*number)).sum()

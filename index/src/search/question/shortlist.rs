@@ -22,7 +22,7 @@ use crate::segment::block::UNIT_BYTES;
 const MAX_DOCUMENTS: usize = 300;
 /// Content that is read, in bytes. The last document may exceed it.
 const MAX_BYTES: usize = 3 << 20;
-/// Number of best pieces whose documents are estimated, besides those with a term in their name.
+/// Scores are estimated for the documents of this many best pieces, and for documents with a term in their name.
 const ESTIMATED_PIECES: u64 = 4_000;
 /// Number of levels into which units are divided by the weight of their terms.
 const LEVELS: usize = 256;
@@ -38,7 +38,7 @@ pub(crate) struct Shortlist {
     weights: SetWeights,
     /// Number of pieces in the visible documents that pass the filters.
     pieces: u64,
-    /// Number of those that may contain each term.
+    /// For each term, the number of pieces that may contain it.
     frequencies: Vec<u64>,
     /// Whether documents that may contain a term were left out.
     pub(crate) is_cut: bool,
@@ -155,8 +155,8 @@ impl Shortlist {
         Ok(results)
     }
 
-    /// Returns the number of pieces that contain each term. Trigram lists overstate it, by as much in the pieces that
-    /// were not read as in those that were.
+    /// Estimates the number of pieces that contain each term. Trigram lists give false positives, so their rate in the
+    /// pieces that were read is extrapolated to the rest.
     fn corrected_frequencies(&self, readings: &[Reading]) -> Vec<f32> {
         let (mut listed, mut found) = ([0f32; MAX_TERMS], [0f32; MAX_TERMS]);
         for piece in readings.iter().flat_map(|reading| &reading.pieces) {
@@ -294,7 +294,7 @@ impl Estimator<'_> {
         };
         let names = self.question.names.iter().zip(named);
         let names = names.filter(|(_, set)| set.contains(candidate.document));
-        // The terms of a unit may be those of its other documents.
+        // A unit's terms may come from other documents in the same unit.
         let own_share = (blob.length as f32 / UNIT_BYTES as f32).min(1.0);
         let estimate = PARAMETERS.estimated_unit * best
             + PARAMETERS.estimated_spread * spread.sum::<f32>()

@@ -52,7 +52,7 @@ fn is_doubled(stem: &[u8], letter: u8) -> bool {
 /// Returns whether a stem followed by `rest` is a form of the same word.
 pub(super) fn is_form(stem: &[u8], rest: &[u8]) -> bool {
     let is_ending = |ending: &[u8]| {
-        // `logger` is a form of `log`, although its own stem is found by the doubled letter.
+        // The stem may be one letter shorter than the ending requires, so that `logger` is a form of `log`.
         shortest_stem(ending).is_some_and(|shortest| stem.len() + 1 >= shortest)
     };
     match rest {

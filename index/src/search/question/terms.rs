@@ -12,11 +12,11 @@ use crate::trigram::fold;
 
 /// Later words of a question are ignored. A [`TermSet`] needs a bit for each term.
 pub(super) const MAX_TERMS: usize = 24;
-/// Further names are only searched for as terms.
+/// Maximum number of names in a question. Further names are only searched for as terms.
 const MAX_NAMES: usize = 8;
 /// Maximum length of a term, in bytes. Longer words are cut.
 const MAX_TERM_BYTES: usize = 64;
-/// Number of letters by which a term is searched in a text. Abbreviations of this length are found too.
+/// Length of the prefix of a term that is searched for in a text. Abbreviations of this length are found too.
 const NEEDLE_BYTES: usize = 4;
 
 /// Words that say nothing about the subject of a question.
@@ -79,7 +79,8 @@ impl Term {
         &self.word.as_bytes()[..self.stem]
     }
 
-    /// Returns the text that is looked up in trigram lists. The stem of `time` or `copy` is in too many other words.
+    /// Returns the text to look up in trigram lists: the stem, or the whole word for words like `time` and `copy`,
+    /// whose stems occur in too many other words.
     pub(super) fn key(&self) -> &[u8] {
         match self.word.as_bytes() {
             word @ [_, _, _, b'e' | b'y'] => word,

@@ -37,7 +37,7 @@ signals! {
     more_passages = 1.9;
     /// BM25 of the whole file.
     file = 1.9;
-    /// The same with a late saturation, which only a file about the terms reaches.
+    /// BM25 of the whole file with a higher *k1*, so that only a file that repeats the terms often scores high.
     topic = 1.3;
     /// Terms anywhere in the text.
     coverage = 1.6;
@@ -53,15 +53,15 @@ signals! {
     types = 0.4;
     /// Terms in the best name of a type, times their share of that name.
     type_name = 2.2;
-    /// The same for functions.
+    /// Terms in the best name of a function, times their share of that name.
     function_name = 2.1;
     /// A type has a name that the question contains.
     named_type = 3.6;
-    /// A function has such a name.
+    /// A function has a name that the question contains.
     named_function = 1.6;
-    /// Another definition has such a name.
+    /// Another kind of definition has a name that the question contains.
     named_other = 1.2;
-    /// The file has such a name.
+    /// The file has a name that the question contains.
     named_file = 2.3;
     /// Share of the file's name that terms cover.
     file_name_share = 1.9;
@@ -110,15 +110,15 @@ parameters! {
     abbreviation = 0.6;
     /// Strength of a term at the end of a longer word.
     infix = 0.35;
-    /// Factor for a word that questions about any code contain.
+    /// Factor for a generic word, such as "logic", that occurs in questions about any code.
     generic_word = 0.6;
-    /// Factor for a word in a name.
+    /// Factor for a word that is part of an identifier in the question, such as `TimerWheel`.
     name_word = 1.4;
     /// Factor for a word in a path that is also in the name of the repository.
     repository_word = 0.3;
     /// Factor for a word that the question repeats.
     repeated_word = 1.2;
-    /// Loss of weight for each term before a term.
+    /// A term's weight is divided by `1 + later_word * position`, so that later terms count for less.
     later_word = 0.1;
     /// Weight of a name such as `TimerWheel` among other words. A name on its own has 1.
     compound_name = 0.7;
@@ -130,7 +130,7 @@ parameters! {
     other_case = 0.5;
     /// Weight of the cosine between the vectors of the question and of a file.
     meaning = 22.0;
-    /// Score of the signals that counts double beside that cosine.
+    /// The term score at which its quadratic bonus equals the score itself, when it is combined with the cosine.
     strong_terms = 15.0;
     /// Exponent of a term's rarity, for text.
     rarity = 0.85;
@@ -152,19 +152,19 @@ parameters! {
     file_saturation = 3.0;
     /// BM25's *b* for files.
     file_length = 0.6;
-    /// Factor for that *k1* in the signal `topic`.
+    /// Factor for `file_saturation` in the signal `topic`.
     topic_saturation = 6.0;
     /// BM25's *k1* for adjacent terms.
     pair_saturation = 2.0;
     /// BM25's *k1* for terms in the names of definitions.
     definition_saturation = 1.5;
-    /// Further occurrences that a term in the name of a definition counts for in its passage.
+    /// A term in the name of a definition counts as this many extra occurrences in its passage.
     defined_word = 1.5;
     /// Factor for a definition that is neither a type nor a function.
     other_definition = 0.3;
     /// Estimate: terms in the document's best unit.
     estimated_unit = 6.0;
-    /// Estimate: terms by the share of its units that have them.
+    /// Estimate: terms, weighted by the share of the document's units that contain them.
     estimated_spread = 6.0;
     /// Estimate: terms in its best unit, times the document's share of that unit.
     estimated_share = 1.5;

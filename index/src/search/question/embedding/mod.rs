@@ -51,7 +51,7 @@ impl WordCounts {
         }
     }
 
-    /// Returns the vector of the words so far, and forgets them.
+    /// Returns the vector of the words added so far, and resets the counts.
     pub(super) fn take_vector(&mut self) -> Vector {
         let mut sum = Vector([0.0; DIMENSIONS]);
         for row in self.rows.drain(..) {

@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 use super::words::Word;
 
 pub(super) const DIMENSIONS: usize = 256;
-/// A word's key, and the number of its row.
+/// Size of an entry: a word's key and the number of its row.
 const ENTRY_BYTES: usize = 10;
-/// The distance between two levels, and a level of four bits for each dimension.
+/// Size of a row: the quantisation step, and a four-bit level for each dimension.
 const ROW_BYTES: usize = 4 + DIMENSIONS / 2;
 /// The level that stands for 0.
 const MIDDLE_LEVEL: f32 = 7.5;
