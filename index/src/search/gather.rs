@@ -67,7 +67,7 @@ impl Ending {
 /// The next action of the caller.
 #[derive(Debug)]
 pub enum Step {
-    /// Return this result. For a repository in parts, it contains one result from each source with a part, and the
+    /// Return this result. For a multi-part repository, it contains one result from each source with a part, and the
     /// caller merges them.
     Take(Ranked),
     /// Wait for results from this source, or for its end.
@@ -136,7 +136,7 @@ pub struct Gathered {
     pub cursors: Vec<Option<(String, Place)>>,
     /// Results taken so far that will arrive again on later pages, for [`Gather::pass_over`].
     pub repeats: Vec<u128>,
-    /// Number of repositories in parts taken so far, for [`Gather::pass_over_united`].
+    /// Number of multi-part repositories taken so far, for [`Gather::pass_over_united`].
     pub united: usize,
 }
 
@@ -177,7 +177,7 @@ impl Gather {
         self.repeats.extend(repeats);
     }
 
-    /// Skips the repositories in parts that earlier pages took, as counted by [`Gathered::united`].
+    /// Skips the multi-part repositories that earlier pages took, as counted by [`Gathered::united`].
     pub fn pass_over_united(&mut self, taken: usize) {
         self.united_taken = taken;
     }
@@ -317,7 +317,7 @@ impl Gather {
         }
     }
 
-    /// Merges the repositories in parts, once. All sources have reported theirs by now.
+    /// Merges the parts of multi-part repositories, on the first call only. All sources must have reported their parts.
     fn unite(&mut self) {
         if self.united.is_some() {
             return;

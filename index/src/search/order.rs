@@ -199,7 +199,7 @@ fn priors(
         return Ok(Vec::new());
     }
     let gains = gains(query, candidates)?;
-    // Only documents with a gain are visited one by one. The others are whole sets that the segment has in memory.
+    // Only documents whose prior the query raises are visited one by one. The rest stay in the segment's cached sets.
     let mut gaining = Bits::none(left.len());
     gains.iter().for_each(|(documents, _)| gaining.or(documents));
     gaining.and(left);

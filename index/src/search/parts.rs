@@ -1,4 +1,4 @@
-//! Checks that repositories in parts were searched at one commit.
+//! Checks that multi-part repositories were searched at one commit.
 //!
 //! Each part is updated to a new commit separately. The results for such a repository are consistent only if all its
 //! parts were searched at the same commit, and the answer reports when they were not.

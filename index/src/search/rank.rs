@@ -171,7 +171,7 @@ impl Verifier<'_> {
         let mut at = symbol.start;
         for (place, atom) in joined.atoms.iter().enumerate() {
             let hits = &self.found(*atom)?.hits;
-            // At most one character may separate two words. Any may precede the first.
+            // At most one character may separate two words. Any number of characters may precede the first word.
             let farthest = if place == 0 { end } else { at + 1 };
             let next = hits.get(hits.partition_point(|hit| hit.start < at))?;
             if next.start > farthest || next.end > end {

@@ -41,7 +41,7 @@ impl Collector {
         }
     }
 
-    /// Adds a text. No gram spans it and another text.
+    /// Adds the grams of a text. Grams never span two texts.
     pub(crate) fn add(&mut self, text: &[u8]) {
         let mut folded = std::mem::take(&mut self.folded);
         forms(text, &mut folded, |form| self.add_form(form));

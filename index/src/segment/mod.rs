@@ -335,7 +335,7 @@ impl<'a> View<'a> {
         self.sieves.iter().any(|sieves| sieves.len() > 0)
     }
 
-    /// Removes the units that lack a bit in any of these rows of their sieve.
+    /// Removes the units whose sieve bit is zero in any of `rows`.
     pub(crate) fn sift(&self, rows: &[u32], units: &mut Bits) -> Result<(), IndexError> {
         let mut held = Vec::new();
         let all = self.sieves.iter().enumerate();

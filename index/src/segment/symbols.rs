@@ -40,11 +40,11 @@ const FILE_NAMES: u32 = 3;
 const FILES: u32 = 4;
 const EXTRACTOR: u32 = 5;
 const GAPS: u32 = 6;
-/// Bytes of a blob's number and the reason.
+/// Size of a record for a blob with missing definitions: the blob's number and the reason.
 const GAP_BYTES: usize = 5;
 /// Memory limit for one part of the name index while it is built.
 const PART_MEMORY: usize = 48 << 20;
-/// A longer name is only found in the text, since nobody types it.
+/// Longer names are not indexed, since nobody types them. Text searches still find them.
 const MAX_NAME_BYTES: usize = 256;
 /// Largest number of names that a prefix may match.
 const MAX_PREFIX_TERMS: usize = 256;

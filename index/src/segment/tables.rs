@@ -159,7 +159,7 @@ pub(crate) struct Unit {
     pub(crate) stored: u32,
     /// Size before compression.
     pub(crate) length: u32,
-    /// First piece of the unit. Its last one is before the next unit's first.
+    /// Index of the unit's first piece. Its pieces end where those of the next unit begin.
     pub(crate) first_piece: u32,
 }
 

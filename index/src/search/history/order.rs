@@ -45,7 +45,7 @@ impl NewestFirst {
         self.sparse[segment as usize].as_ref().unwrap_or(all)
     }
 
-    /// Queues the first commit of a segment that has candidates, from this place on.
+    /// Queues the segment's next commit with candidates, starting at index `from`.
     fn queue(&mut self, segments: &[SegmentCandidates], segment: u32, from: usize) {
         let candidates = &segments[segment as usize];
         let Some(read) = candidates.read() else { return };

@@ -216,7 +216,7 @@ fn keep_best(entries: &mut Vec<Entry>, segments: &[SegmentCandidates]) {
     });
 }
 
-/// Keeps the first `most` entries in an order, unsorted.
+/// Keeps the `most` smallest entries according to `order`, without sorting them.
 fn truncate(entries: &mut Vec<Entry>, most: usize, order: impl Fn(&Entry, &Entry) -> Ordering) {
     if entries.len() > most {
         entries.select_nth_unstable_by(most, order);
