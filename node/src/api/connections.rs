@@ -218,7 +218,7 @@ impl Connection {
             failed: counts.failed,
             broken: counts.broken,
             issues_error: counts.issues_error,
-            untold: counts.untold,
+            untold: counts.incomplete,
             permissions_outdated: connection.has_outdated_readers,
             errors: Vec::new(),
             notice: None,

@@ -55,7 +55,7 @@ impl Connected {
             added: count(|one| one.is_added),
             failed: count(|one| one.failure.is_some()),
             broken: count(|one| one.is_broken),
-            untold: count(|one| one.problem.is_some()),
+            incomplete: count(|one| one.problem.is_some()),
             private: count(|one| !one.public),
             issues_error: all.iter().find_map(|one| one.issues_error.clone()),
         }

@@ -62,7 +62,7 @@ pub struct ConnectedCounts {
     /// Repositories that were added, but cannot be fetched or indexed.
     pub broken: u64,
     /// Repositories that the forge describes incompletely.
-    pub untold: u64,
+    pub incomplete: u64,
     pub private: u64,
     pub issues_error: Option<String>,
 }
@@ -214,7 +214,7 @@ impl Catalog {
         .bind(id)
         .fetch_one(pool)
         .await);
-        let (wanted, added, failed, broken, untold, private) =
+        let (wanted, added, failed, broken, incomplete, private) =
             row.map_err(CatalogError::database("counting a forge's repositories"))?;
         let error: Result<Option<(String,)>, _> = on!(self, pool => sqlx::query_as(
             "SELECT j.last_error FROM codesearch_issues i \
@@ -232,7 +232,7 @@ impl Catalog {
             added: number(added),
             failed: number(failed),
             broken: number(broken),
-            untold: number(untold),
+            incomplete: number(incomplete),
             private: number(private),
             issues_error: error.map(|(error,)| error),
         })
