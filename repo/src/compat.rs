@@ -1,6 +1,6 @@
 //! Former public names, which stay usable. New code uses the names that they refer to.
 //!
-//! Each module here is re-exported by its namesake, so that the names keep their paths.
+//! Each module here is re-exported by the module of the same name, so that the names keep their paths.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

@@ -34,7 +34,7 @@ fn key(entry: &FileEntry) -> Key {
     (entry.path.clone(), entry.content, code, attributes.language, attributes.encoding)
 }
 
-/// Whether an omitted content may be readable now. Of missing and damaged ones, only the source can tell.
+/// Whether an omitted content may be readable now. For a missing or damaged content, only the source can tell.
 pub(super) fn may_be_readable(blob: &Blob, limit: u64) -> bool {
     match OmitReason::from_u8(blob.omitted) {
         Some(OmitReason::Missing | OmitReason::Corrupt) => true,
@@ -60,7 +60,7 @@ struct Open<'a> {
 }
 
 impl Open<'_> {
-    /// Returns the document with this file, if it would be read in the same way now.
+    /// Returns the document with this file, unless indexing the file again could give a different result.
     fn find_as_read(&self, file: &FileEntry) -> Result<Option<u32>, IndexError> {
         let Some(number) = self.find(file)? else { return Ok(None) };
         let is_same = self.view.is_read_as(number, named_encoding(file))?;

@@ -30,7 +30,8 @@ pub(crate) enum Gap {
 
 #[derive(Default)]
 pub(super) struct CommitViews {
-    /// Recent snapshots for cursors, oldest first. Each has the time at which a search last got it as the current one.
+    /// Recent snapshots for cursors, oldest first. Each has the time at which it was last returned as the current
+    /// snapshot.
     recent: Mutex<VecDeque<(Instant, Arc<Snapshot>)>>,
     /// The latest commits of each revision, oldest first. Each is a fast-forward of the previous one.
     tips: Mutex<HashMap<RepositoryId, BTreeMap<RevisionName, Vec<String>>>>,

@@ -71,7 +71,7 @@ pub enum HistoryCut {
 pub struct Coverage {
     /// Number of indexed commits.
     pub commits: u64,
-    /// The limit on commits when they were listed.
+    /// The limit that applied when the commits were listed.
     pub limit: u64,
     /// Time of the newest commit that is still to be read.
     pub unread: Option<i64>,
@@ -84,7 +84,7 @@ pub struct Coverage {
 pub struct CommitNode {
     /// Identifies the commit in the index.
     pub key: CommitKey,
-    /// Indexes of those of its parents that are in the graph.
+    /// Indexes of its parents in the graph; other parents are left out.
     pub parents: Vec<u32>,
 }
 
@@ -121,7 +121,7 @@ pub struct OmittedChange {
     pub reason: OmitReason,
 }
 
-/// The segment of each commit, by its number, and the commit's documents there.
+/// Maps each commit to its segment's number and its documents in that segment.
 type Places = HashMap<CommitKey, (u64, Range<u32>)>;
 
 /// The indexed commits of a repository at one moment.
@@ -157,8 +157,8 @@ impl Shard {
         self.commits.as_ref().map_or(self, |commits| &commits.shard)
     }
 
-    /// The revisions whose history is indexed, with their commits, and how much of it is. `None` if none is indexed, or
-    /// a part was damaged.
+    /// Returns the revisions whose history is indexed, with their commits, and the coverage. `None` if no history is
+    /// indexed, or a segment of it was damaged.
     pub fn coverage(&self, id: RepositoryId) -> Option<(BTreeMap<RevisionName, String>, Coverage)> {
         let shard = self.commit_shard();
         let coverage = shard.snapshot().manifest.repositories.get(&id)?.coverage?;
@@ -215,8 +215,8 @@ impl Shard {
         Ok(changes)
     }
 
-    /// Applies an update of the history atomically, and returns the new coverage. The updates of one repository must
-    /// follow each other.
+    /// Applies an update of the history atomically, and returns the new coverage. Updates of one repository must not
+    /// run concurrently.
     ///
     /// # Errors
     /// [`IndexError::Closed`], or the error of a failed step. An update that fails changes nothing.
@@ -248,7 +248,7 @@ impl Shard {
         commits.shard.remove_repository(id)
     }
 
-    /// Like [`Shard::maintain`], for the history: removes that of repositories that are gone, and merges segments.
+    /// Like [`Shard::maintain`], for the history: removes the commits of removed repositories, and merges segments.
     ///
     /// # Errors
     /// As [`Shard::maintain`].
@@ -448,7 +448,7 @@ fn coverage_of(
     }
 }
 
-/// Contents in memory, each with its place in the order of reading.
+/// Contents in memory, each with its position in the read order.
 struct Texts<'a>(HashMap<ContentId, (u64, &'a [u8])>);
 
 impl ContentSource for Texts<'_> {

@@ -62,7 +62,7 @@ impl Shard {
         snapshot.manifest.repositories.values().map(|state| state.info.clone()).collect()
     }
 
-    /// The facts about an indexed repository.
+    /// The metadata of an indexed repository.
     pub fn repository(&self, id: RepositoryId) -> Option<RepositoryInfo> {
         self.snapshot().manifest.repositories.get(&id).map(|state| state.info.clone())
     }
@@ -173,8 +173,8 @@ impl Shard {
         Ok(found)
     }
 
-    /// Whether the index has files as an earlier version read them, which this version reads differently: texts that
-    /// were taken for binary content, or notebooks without their code as plain text.
+    /// Whether the index has files that an earlier version indexed differently: texts that were taken for binary
+    /// content, or notebooks without their code as plain text.
     ///
     /// # Errors
     /// When the index cannot be read.

@@ -15,7 +15,7 @@ const COUNT_FILE: &str = "shards";
 enum CountFile {
     Nothing,
     Count(u32),
-    /// With the damaged text.
+    /// Holds the unreadable text of the file.
     Damaged(String),
 }
 

@@ -67,7 +67,7 @@ impl Shard {
             }
             let path = self.folder.join(&name);
             match SectionFile::scrub(&path) {
-                // Updates and merges may have removed the file meanwhile, which is no damage.
+                // Updates and merges may have removed the file meanwhile, which does not count as damage.
                 Err(error)
                     if is_damage(&error) && self.snapshot().manifest.names().contains(&name) =>
                 {

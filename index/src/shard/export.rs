@@ -21,8 +21,8 @@ pub struct Exported {
 /// A file of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExportedFile {
-    /// Name in the folder. Except for the manifest, a name stands for the same bytes in all commits of the shard that
-    /// this folder produces.
+    /// Name in the folder. Except for the manifest, a name refers to the same bytes in all exports of the same shard
+    /// folder.
     pub name: String,
     /// Size in bytes.
     pub bytes: u64,
@@ -62,7 +62,7 @@ impl Shard {
         for name in histories.map(HistoryEntry::file) {
             match self.link(name, into) {
                 Ok(file) => files.push(file),
-                // The shard works without a history until it is made again.
+                // A damaged history is left out; it is rebuilt later.
                 Err(IndexError::Damaged { .. }) => {}
                 Err(error) => return Err(error),
             }

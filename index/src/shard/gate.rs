@@ -20,7 +20,7 @@ pub(super) struct Gate {
 pub(super) struct Writing<'a>(&'a Gate);
 
 impl Gate {
-    /// Returns `None` once the gate is closed. A writer may enter again.
+    /// Returns `None` once the gate is closed. The gate is reentrant.
     pub(super) fn enter(&self) -> Option<Writing<'_>> {
         let mut writers = self.writers.lock();
         if self.is_closed() {

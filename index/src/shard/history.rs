@@ -150,8 +150,8 @@ impl History {
         Some(self.changes[at].1)
     }
 
-    /// Returns the changes of an earlier history that are outdated in this one. `None` among them stands for files that
-    /// the earlier history lacked. Returns nothing if there are too many, or if the authors have other numbers.
+    /// Returns the changes of an earlier history that are outdated in this one. An element `None` stands for files that
+    /// the earlier history lacked. Returns `None` if there are too many, or if the authors were renumbered.
     fn outdated(&self, before: &Self) -> Option<HashSet<Option<Changed>>> {
         if !self.authors.starts_with(&before.authors) {
             return None;
@@ -437,7 +437,7 @@ mod tests {
             let path = folder.path().join(entry.file());
             write(&path, &update, None).unwrap();
             assert_eq!(History::read(folder.path(), &entry).unwrap().is_misread(), broken);
-            // Names that are garbled in the commit itself are not read again and again.
+            // Names that are garbled in the commit itself do not trigger another read.
             let entry = HistoryEntry { decoded: true, ..entry };
             assert!(!History::read(folder.path(), &entry).unwrap().is_misread());
             std::fs::remove_file(path).unwrap();

@@ -170,7 +170,7 @@ impl Shard {
         })
     }
 
-    /// Makes [`Shard::maintain`] parse those files of a repository again that lack definitions.
+    /// Makes [`Shard::maintain`] reparse the files of a repository whose definitions were omitted.
     ///
     /// # Errors
     /// When the manifest cannot be written, or the shard is closed.

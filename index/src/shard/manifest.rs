@@ -61,12 +61,12 @@ pub(crate) struct RepositoryState {
     /// results are incomplete.
     #[serde(default)]
     pub(crate) damaged: bool,
-    /// Whether its live documents only have contents that it supplied. Earlier versions did not record this.
+    /// Whether all contents of its live documents came from this repository. Earlier versions did not record this.
     #[serde(default)]
     pub(crate) own_contents: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) history: Option<HistoryEntry>,
-    /// Only in the index of commits.
+    /// Set only in the index of commits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) coverage: Option<Coverage>,
 }

@@ -1,4 +1,4 @@
-//! Merging segments. The merged segments have the same documents.
+//! Merges segments, keeping all their live documents.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -189,7 +189,7 @@ impl<'a> Merge<'a> {
 }
 
 /// Returns the symbols of a segment's blob. `None` if they must be extracted again, because an older extractor found
-/// them or missing ones were requested.
+/// them or a retry of omitted symbols was requested.
 pub(super) fn known_symbols(
     loaded: &Loaded,
     view: &View<'_>,

@@ -81,11 +81,11 @@ pub struct Shard {
     maintenance: Mutex<()>,
     /// Repositories that are being updated.
     busy: Mutex<HashSet<RepositoryId>>,
-    /// Passed by everything that writes in the folder.
+    /// Every write to the folder must enter this gate.
     gate: Gate,
     damage: Mutex<Vec<Damage>>,
     groups: GroupsCache,
-    /// `None` for the shard that is the index of another's commits.
+    /// `None` if this shard is itself an index of commits.
     commits: Option<Box<CommitIndex>>,
 }
 
@@ -240,7 +240,7 @@ impl Shard {
         committed
     }
 
-    /// Removes those of the files that the current manifest does not name.
+    /// Removes each of `files` that the current manifest does not name.
     fn discard_unnamed(&self, files: impl Iterator<Item = PathBuf>) {
         let named = self.snapshot().manifest.names();
         let is_named = |path: &PathBuf| {

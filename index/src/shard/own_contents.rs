@@ -79,7 +79,7 @@ impl Snapshot {
     }
 }
 
-/// Whether the file's bytes were read for what the index has of it. Otherwise there is nothing to check.
+/// Whether indexing read the content. If it did not, there is nothing to check.
 fn was_read(view: &View<'_>, blob: u32) -> bool {
     match OmitReason::from_u8(view.blobs.get(blob).omitted) {
         None
@@ -101,8 +101,8 @@ fn was_read(view: &View<'_>, blob: u32) -> bool {
 }
 
 impl Shard {
-    /// Repositories whose documents may have contents that only others supplied, since a merge of an earlier version
-    /// joined them. [`Shard::set_checked`] completes their check.
+    /// Repositories to which a merge by an earlier version may have assigned contents of other repositories.
+    /// [`Shard::set_checked`] completes their check.
     pub fn unchecked(&self) -> Vec<RepositoryId> {
         let manifest = &self.snapshot().manifest;
         let ids = manifest.repositories.keys();

@@ -106,9 +106,9 @@ pub(crate) enum Refusal {
 pub(crate) struct Allowance {
     until: Instant,
     cancel: Cancel,
-    /// Content of the finished segments that the search uses.
+    /// Content bytes of the finished segments that the search uses.
     used: AtomicU64,
-    /// Content of the segment that is being built.
+    /// Content bytes of the segment that is being built.
     building: AtomicU64,
 }
 
@@ -238,7 +238,7 @@ impl PastRevisions {
         Ok(Self {
             source: OnceLock::new(),
             folder,
-            // A search waits for these threads.
+            // Normal priority, because a search waits for these threads.
             options: ShardOptions { nice: 0, ..options.clone() },
             next_id: AtomicU64::new(FIRST_ID),
             cache: Mutex::default(),

@@ -15,19 +15,20 @@ use crate::document::RepositoryId;
 use crate::segment::View;
 use crate::segment::source::Groups;
 
-/// A merge must save at least this many bytes of content, and this part of the larger segment, which it rewrites.
+/// A merge must save at least this many bytes of content, and at least `1 / SMALLEST_PART` of the larger segment, which
+/// it rewrites.
 const SMALLEST_SAVING: u64 = 256 << 10;
 const SMALLEST_PART: u64 = 4;
-/// Limit on the documents of such a merge, which it holds in memory. Further forks start another segment.
+/// Maximum number of documents in a merge of forks, as they are held in memory. Further forks start another segment.
 const MAX_DOCUMENTS: u64 = 1 << 20;
 
 /// Which repositories of a tenant may store a content together. Repositories of different tenants never do.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Sharing {
-    /// Only public ones, so that the work of a search never depends on the files of a private repository.
+    /// Only public repositories, so that the work of a search never depends on the files of a private repository.
     #[default]
     Public,
-    /// All of them.
+    /// Public and private repositories.
     All,
 }
 

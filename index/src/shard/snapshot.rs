@@ -40,7 +40,7 @@ pub struct Snapshot {
     /// Repositories that are parts of larger ones. Every search checks them, and there are few.
     pub(crate) parts: Vec<RepositoryId>,
     pub(crate) histories: Histories,
-    /// For a search of the history, the repositories of which it is incomplete.
+    /// For a search of the history, the repositories whose history is incomplete.
     pub(crate) gaps: Vec<(RepositoryId, Gap)>,
     /// Revisions that were added for a search, and are not indexed.
     pub(super) past: BTreeMap<RepositoryId, Vec<RevisionName>>,
@@ -148,7 +148,7 @@ impl Snapshot {
     }
 }
 
-/// Opens the histories that a manifest names. A damaged one is omitted, and made again as if it had never existed.
+/// Opens the histories that a manifest names. A damaged one is omitted, and rebuilt later.
 fn histories(folder: &Path, manifest: &Manifest, before: Option<&Snapshot>) -> Histories {
     let mut histories = BTreeMap::new();
     for (id, state) in &manifest.repositories {

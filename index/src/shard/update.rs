@@ -212,7 +212,7 @@ impl Shard {
         self.commit_or_discard(manifest, written)
     }
 
-    /// Updates the facts about a repository. Unknown repositories are no error.
+    /// Updates a repository's metadata. Unknown repositories are no error.
     ///
     /// # Errors
     /// When the manifest cannot be written, or the shard is closed.

@@ -36,7 +36,7 @@ pub struct ForgeRepository {
 }
 
 impl ForgeRepository {
-    /// Returns whether `now` equals `self`, ignoring the push marker and the lists of readers.
+    /// Compares two descriptions, ignoring the push marker and the lists of readers.
     pub fn is_described_by(&self, now: &Self) -> bool {
         let Self { pushed, readers, issue_readers, .. } = self.clone();
         *self == Self { pushed, readers, issue_readers, ..now.clone() }

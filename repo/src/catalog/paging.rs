@@ -13,7 +13,7 @@ pub(crate) enum PageFilter {
     /// Includes removed repositories.
     All,
     Archived,
-    /// All except archived ones; includes removed repositories.
+    /// All except archived repositories; includes removed repositories.
     Others,
 }
 

@@ -413,7 +413,7 @@ impl<'c> Executor<'c> for &'c mut LeasedTransaction<'_> {
 }
 
 impl Connections {
-    /// Runs a statement on a separate connection, and once more if a read-only server refused it.
+    /// Runs a statement on a pooled connection, and retries it once if a read-only server refused it.
     async fn run<T, F>(
         &self,
         query: RepeatableQuery,

@@ -49,7 +49,7 @@ pub struct ListFilter {
 }
 
 impl ListFilter {
-    /// Returns the state that repositories of `stage` must have. A stage overrides the filter's state.
+    /// Returns the state to filter by: the state of `stage` if it is set, or else the filter's state.
     pub(crate) fn state_in(&self, stage: Option<Stage>) -> Option<State> {
         stage.map_or(self.state, Stage::matching_state)
     }

@@ -361,7 +361,7 @@ impl Catalog {
     }
 
     pub async fn fail_request(&self, id: Uuid, reason: &str) -> Result<(), CatalogError> {
-        // A repository that another node has added meanwhile takes precedence.
+        // The failure is not recorded if another node has fulfilled the request meanwhile.
         let failed = on!(self, pool => sqlx::query(
             "UPDATE codesearch_requests SET failure = $2 WHERE id = $1 AND repository_id IS NULL",
         )

@@ -274,8 +274,7 @@ impl Catalog {
         Ok(())
     }
 
-    /// Imports restrictions from the connections' rows, which is the only place where nodes of the previous release
-    /// store them.
+    /// Imports restrictions from the connections' rows, because nodes of the previous release store them only there.
     pub(super) async fn adopt_legacy_restrictions(&self) -> Result<(), CatalogError> {
         self.restricted().await.map(drop)
     }

@@ -13,7 +13,7 @@ pub struct ClusterClaim {
     pub cluster: Uuid,
     /// Number of shards, which never changes.
     pub shards: u32,
-    /// Raft id of the disk that founded the cluster.
+    /// Raft id of the node that founded the cluster.
     pub founder: u64,
     pub founder_name: String,
     #[serde(with = "time::serde::rfc3339")]

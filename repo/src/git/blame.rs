@@ -24,7 +24,7 @@ pub const MAX_BLAMED_BYTES: u64 = 16 << 20;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Blame {
     pub commits: Vec<CommitSummary>,
-    /// Ranges of lines, counted from 0, with the index of their commit; `None` if it was not found.
+    /// Ranges of lines, counted from 0, with the index of their commit; `None` if the commit was not found.
     pub lines: Vec<(Range<u32>, Option<usize>)>,
 }
 

@@ -72,7 +72,7 @@ impl Git<'_> {
             let path = mirror.path().join("refs/heads").join(branch);
             let id = match fs::read(&path) {
                 Ok(id) => id,
-                // The branch has not changed.
+                // `git` writes no ref file for an unchanged branch.
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => continue,
                 Err(error) => return Err(GitError::io("cannot read", path)(error)),
             };

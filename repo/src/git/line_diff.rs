@@ -149,8 +149,8 @@ fn parts(input: &InternedInput<&[u8]>) -> Vec<RangePair> {
             }
             last = line;
         }
-        // End the part at the last common line, because the rest may be large and need not be compared with earlier
-        // lines.
+        // End the part at the last common line, because the remaining text may be large and need not be compared with
+        // earlier lines.
         if last != start {
             parts.push((start.0..last.0, start.1..last.1));
             start = last;

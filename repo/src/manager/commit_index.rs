@@ -44,9 +44,8 @@ pub struct HistoryTotals {
 }
 
 impl RepoManager {
-    /// Starts to index the newest `max_commits` commits of each repository, for `type:diff` and
-    /// `type:commit`. With 0, indexed commits are deleted, and `rev:` finds only indexed revisions.
-    /// Only the first call counts.
+    /// Starts to index the newest `max_commits` commits of each repository, for `type:diff` and `type:commit`. With 0,
+    /// indexed commits are deleted, and `rev:` finds only indexed revisions. Only the first call has an effect.
     pub fn index_history(&self, max_commits: u64) {
         self.inner.max_commits.get_or_init(|| max_commits);
         self.inner.backlog.commits.wake();

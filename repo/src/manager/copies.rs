@@ -156,8 +156,8 @@ async fn show_shard(
 
 pub(super) async fn show_newer(inner: &Inner, held: &ShardHandle) -> Result<(), ManagerError> {
     let Some(cluster) = &inner.cluster else { return Ok(()) };
-    // The copy may include uploads that the owner has not recorded in the catalog yet. These do not
-    // make it outdated.
+    // The copy may include uploads that the owner has not recorded in the catalog yet. Such uploads do not make the
+    // copy outdated.
     show_shard(inner, cluster, held, reconcile::check_outdated).await
 }
 

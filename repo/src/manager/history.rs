@@ -49,7 +49,7 @@ pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
                 }
             }
             Ok(None) => {}
-            // The shard may be served again later.
+            // Retry later, because this node may serve the shard again.
             Err(ManagerError::Git(GitError::Cancelled)) => {
                 failed.insert(id);
             }

@@ -122,7 +122,8 @@ async fn index(
     record_fetch(inner, id, &fetched).await?;
     index_fetched(inner, (job, &wanted), &fetched, cancel).await?;
     inner.visibility.clear_outdated(id);
-    // Packs that a local source has since repacked were kept to diff against the old commits. They can go now.
+    // Packs that a local source has since repacked were kept to diff against the old commits. Indexing is done, so
+    // remove them.
     if let Err(error) = blocking::run("prune", move || Ok(fetched.prune()?)).await {
         tracing::warn!(repository = %id, %error, "cannot remove old packs of a mirror");
     }
@@ -296,7 +297,7 @@ async fn remove(inner: &Arc<Inner>, id: RepositoryId) -> Result<(), ManagerError
         inner.archives()?.remove_archives(id.0, "").await?;
     }
     if let Some(cluster) = &inner.cluster {
-        // Only the shard's owner may remove the stored mirror, so do it before the catalog entry goes.
+        // Only the shard's owner may remove the stored mirror, so remove the mirror before the catalog entry.
         cluster.config.cold.remove_mirror(id.0).await?;
     }
     crate::failpoint!("remove-row");
@@ -342,7 +343,7 @@ async fn record_failure(
     } else {
         let attempts = job.attempts + 1;
         let wait = inner.config.retry.wait(attempts).filter(|_| !error.is_permanent());
-        // Removals, also those after archiving, are retried until they succeed.
+        // Removals, including the cleanup after archiving, are retried until they succeed.
         let has_to_end = job.kind == JobKind::Remove || archive == Some(ArchivePhase::Archived);
         let wait = wait.or(has_to_end.then_some(inner.config.retry.longest));
         (attempts, wait.map(|wait| now() + duration_millis(wait)))

@@ -1,7 +1,7 @@
 //! Background thread that uploads mirrors to cold storage as git bundles, and restores mirrors for
 //! a shard's new owner.
 //!
-//! A full bundle is followed by one incremental bundle per sync. When those are too many or too
+//! A full bundle is followed by one incremental bundle per sync. When the incremental bundles are too many or too
 //! large, a new full bundle replaces them.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -425,8 +425,8 @@ impl<'a> Operations<'a> {
         Ok(file)
     }
 
-    /// Lists at most `limit` commits that changed a file or folder, newest first. The search stops after a few seconds.
-    /// To continue, join the result's `next` with dots and pass it as `cursor`.
+    /// Lists at most `limit` commits that changed a file or folder, newest first. The history walk stops after a few
+    /// seconds. To continue, join the result's `next` with dots and pass it as `cursor`.
     pub async fn file_log(
         &self,
         id: RepositoryId,
@@ -452,8 +452,8 @@ impl<'a> Operations<'a> {
             .await
     }
 
-    /// Returns the commit that last changed each line of a file. The search stops after a few seconds, so the result
-    /// may be partial.
+    /// Returns the commit that last changed each line of a file. The history walk stops after a few seconds, so the
+    /// result may be partial.
     pub async fn blame(
         &self,
         id: RepositoryId,

@@ -226,8 +226,8 @@ pub async fn hand_over(
     uploaded.map(drop)
 }
 
-/// Releases a shard: stops its writers, uploads what cold storage lacks if `upload` is set, and
-/// closes it. A failed upload is only logged. Does nothing if the shard is not held.
+/// Releases a shard: stops its writers, uploads remaining changes if `upload` is set, and closes it. A failed upload is
+/// only logged. Does nothing if the shard is not held.
 pub async fn release(
     backend: &impl ShardBackend,
     shards: &Shards,

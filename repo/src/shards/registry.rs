@@ -39,7 +39,7 @@ pub enum ShardState {
     /// The shard is a copy, which is searched and follows uploads. Either another node owns it, or this node waits for
     /// the catalog to claim it.
     Replica,
-    /// The shard is being released: writers are stopped, and what cold storage lacks is uploaded.
+    /// The shard is being released: writers are stopped, and remaining changes are uploaded.
     Releasing,
     /// The shard is not served. It may be activated again, or released.
     Failed { error: String },
