@@ -292,6 +292,8 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use std::time::Duration;
 
+    use aeterna_testkit::Random;
+
     use super::*;
     use crate::query::regex::{compile, syntax};
     use crate::search::budget::{Budget, Stop};
@@ -305,14 +307,11 @@ mod tests {
     /// Returns texts of up to a few hundred bytes from a small alphabet.
     fn texts() -> Vec<Vec<u8>> {
         let characters = ["a", "b", "a", "b", "_", " ", "\n", "\r\n", "\u{e9}", "\u{20ac}"];
-        let mut state = 1u64;
+        let mut random = Random::new(1);
         let mut text = |length: usize| {
             let mut text = Vec::new();
             while text.len() < length {
-                state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                text.extend_from_slice(
-                    characters[(state >> 33) as usize % characters.len()].as_bytes(),
-                );
+                text.extend_from_slice(random.pick(&characters).as_bytes());
             }
             text
         };

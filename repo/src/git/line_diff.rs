@@ -204,6 +204,8 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use std::time::Duration;
 
+    use aeterna_testkit::Random;
+
     use super::*;
 
     fn soon() -> Instant {
@@ -240,11 +242,8 @@ mod tests {
     #[test]
     fn texts_without_unique_lines_are_compared() {
         let count = 2 * PART_LINES;
-        let mut state = 1u64;
-        let before = text((0..count).map(|_| {
-            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            (state >> 33) as usize % 600
-        }));
+        let mut random = Random::new(1);
+        let before = text((0..count).map(|_| random.index(600)));
         let mut after = b"new\nnew\nnew\n".to_vec();
         after.extend_from_slice(&before);
         assert_eq!(changed(&before, &after), (vec![0, 1, 2], Vec::new()));
