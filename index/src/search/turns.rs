@@ -12,12 +12,12 @@ use std::thread::{self, Thread};
 use parking_lot::Mutex;
 
 pub(crate) struct Turns {
-    state: Mutex<State>,
+    state: Mutex<Schedule>,
     /// Number of waiting searches, readable without the lock.
     waiting: AtomicUsize,
 }
 
-struct State {
+struct Schedule {
     /// Number of free processors; 0 while a search waits.
     free: usize,
     /// Waiting searches by caller. The caller to serve next comes first.
@@ -40,7 +40,7 @@ impl Drop for Turn<'_> {
 
 impl Turns {
     pub(crate) fn new(processors: usize) -> Self {
-        let state = State { free: processors.max(1), queues: VecDeque::new() };
+        let state = Schedule { free: processors.max(1), queues: VecDeque::new() };
         Self { state: Mutex::new(state), waiting: AtomicUsize::new(0) }
     }
 
@@ -91,7 +91,7 @@ impl Turns {
         waiter.wait();
     }
 
-    fn queue(&self, state: &mut State, caller: u64) -> Arc<Waiter> {
+    fn queue(&self, state: &mut Schedule, caller: u64) -> Arc<Waiter> {
         let waiter =
             Arc::new(Waiter { thread: thread::current(), is_next: AtomicBool::new(false) });
         match state.queues.iter_mut().find(|(of, _)| *of == caller) {
@@ -102,7 +102,7 @@ impl Turns {
         waiter
     }
 
-    fn next(&self, state: &mut State) -> Option<Arc<Waiter>> {
+    fn next(&self, state: &mut Schedule) -> Option<Arc<Waiter>> {
         let (caller, mut queue) = state.queues.pop_front()?;
         let next = queue.pop_front()?;
         if !queue.is_empty() {

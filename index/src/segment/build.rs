@@ -100,11 +100,11 @@ struct Shared<'a> {
     contents_done: AtomicU64,
     bytes_done: AtomicU64,
     stop: AtomicBool,
-    state: Mutex<State>,
+    state: Mutex<BuildOutput>,
 }
 
 #[derive(Default)]
-struct State {
+struct BuildOutput {
     open: Option<OpenSegment>,
     built: Vec<Built>,
     error: Option<IndexError>,

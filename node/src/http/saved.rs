@@ -24,7 +24,7 @@ use crate::api::saved::{
     SetRequest,
 };
 use crate::saved::definition::{Invalid, Members};
-use crate::saved::items::{Content, Found, Items};
+use crate::saved::items::{Content, ItemView, Items};
 use crate::saved::resolve;
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -43,13 +43,13 @@ fn searches<'a>(state: &'a AppState, by: &'a Authorized) -> Items<'a> {
     Items { kind: SavedKind::Search, ..sets(state, by) }
 }
 
-fn set_of(Found { summary, definition }: Found) -> RepositorySet {
+fn set_of(ItemView { summary, definition }: ItemView) -> RepositorySet {
     // A definition can name repositories that other people may not find.
     let definition = summary.shared_with.as_ref().and(serde_json::from_str(&definition).ok());
     RepositorySet { summary, definition }
 }
 
-fn search_of(Found { summary, definition }: Found) -> SavedSearch {
+fn search_of(ItemView { summary, definition }: ItemView) -> SavedSearch {
     SavedSearch { summary, query: definition }
 }
 

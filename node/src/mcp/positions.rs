@@ -16,7 +16,7 @@ const MAX_WHOLE: usize = 4;
 /// Maximum number of lines shown of a definition.
 const MAX_LINES: usize = 200;
 
-enum Part<'a> {
+enum AnswerItem<'a> {
     Heading(String),
     /// A definition, and whether to show its whole body.
     Definition(&'a Place, bool),
@@ -100,38 +100,38 @@ fn position(arguments: &Arguments) -> Result<PositionParameters, Failure> {
     })
 }
 
-fn parts<'a>(definitions: &'a [Place], uses: &'a [Place]) -> Vec<Part<'a>> {
+fn parts<'a>(definitions: &'a [Place], uses: &'a [Place]) -> Vec<AnswerItem<'a>> {
     let mut parts = Vec::new();
     // Keep only the definitions with the highest confidence; the others would mislead the agent.
     let best = definitions.chunk_by(|one, next| one.confidence == next.confidence).next();
     let best = best.unwrap_or_default();
     if let Some(first) = best.first().filter(|first| first.confidence != Confidence::Sure) {
-        parts.push(Part::Heading(format!("Definitions, {}:", first.confidence.label())));
+        parts.push(AnswerItem::Heading(format!("Definitions, {}:", first.confidence.label())));
     }
-    parts.extend(best.iter().map(|place| Part::Definition(place, best.len() <= MAX_WHOLE)));
+    parts.extend(best.iter().map(|place| AnswerItem::Definition(place, best.len() <= MAX_WHOLE)));
     let uses: Vec<&Place> = uses.iter().filter(|place| !place.is_definition).collect();
     for group in uses.chunk_by(|one, next| one.confidence == next.confidence) {
-        parts.push(Part::Heading(format!("Uses, {}:", group[0].confidence.label())));
+        parts.push(AnswerItem::Heading(format!("Uses, {}:", group[0].confidence.label())));
         let files = group.chunk_by(|one, next| one.is_in_file_of(next));
-        parts.extend(files.map(|file| Part::Uses(file.to_vec())));
+        parts.extend(files.map(|file| AnswerItem::Uses(file.to_vec())));
     }
     parts
 }
 
 async fn group(
     api: &impl Api,
-    part: &Part<'_>,
+    part: &AnswerItem<'_>,
     sources: &mut Sources,
     answer: &mut Answer,
 ) -> Group<Vec<Row>> {
     let (first, needs_source) = match part {
-        Part::Heading(title) => return Group { title: title.clone(), rows: Vec::new() },
-        Part::Definition(place, is_whole) => (*place, *is_whole),
-        Part::Uses(places) => (places[0], places[0].confidence != Confidence::SameName),
+        AnswerItem::Heading(title) => return Group { title: title.clone(), rows: Vec::new() },
+        AnswerItem::Definition(place, is_whole) => (*place, *is_whole),
+        AnswerItem::Uses(places) => (places[0], places[0].confidence != Confidence::SameName),
     };
     let source = if needs_source { sources.of_place(api, first, answer).await } else { None };
     let mut rows = Vec::new();
-    if let Part::Uses(places) = part {
+    if let AnswerItem::Uses(places) = part {
         let shown = places.iter().map(|place| place.line).collect();
         for place in places {
             let scope = source.as_ref().and_then(|source| source.scope(place.line, &shown));

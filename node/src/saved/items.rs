@@ -152,12 +152,12 @@ pub async fn candidates(
 }
 
 /// An item as one caller sees it.
-pub struct Found {
+pub struct ItemView {
     pub summary: SavedSummary,
     pub definition: String,
 }
 
-impl Found {
+impl ItemView {
     fn new(item: &SavedItem, is_unambiguous: bool, may_change: bool) -> Self {
         let summary = SavedSummary {
             name: item.name.clone(),
@@ -196,28 +196,29 @@ impl Items<'_> {
         self.state.manager.catalog()
     }
 
-    pub async fn list(&self) -> Result<Vec<Found>, Problem> {
+    pub async fn list(&self) -> Result<Vec<ItemView>, Problem> {
         let Self { caller, kind, .. } = *self;
         check_scope(caller, Scope::Search)?;
         let all = self.catalog().saved_items(kind, &caller.tenant, &caller.principal).await;
         let mut all = all.map_err(ManagerError::from)?;
         all.retain(|item| may_use(caller, item));
         let namesakes = all.chunk_by(|one, next| one.name == next.name);
-        let found = namesakes
-            .flat_map(|same| same.iter().map(move |item| Found::among(kind, caller, item, same)));
+        let found = namesakes.flat_map(|same| {
+            same.iter().map(move |item| ItemView::among(kind, caller, item, same))
+        });
         Ok(found.collect())
     }
 
-    pub async fn find(&self, name: &str) -> Result<Found, Problem> {
+    pub async fn find(&self, name: &str) -> Result<ItemView, Problem> {
         let Self { caller, kind, .. } = *self;
         check_scope(caller, Scope::Search)?;
         let all = candidates(self.catalog(), kind, &[name]).await?;
         if name.starts_with('@') && self.may_change_policies() && self.is_in_policy(name).await? {
             let is_it = |item: &&SavedItem| item.tenant == caller.tenant && full_name(item) == name;
             let item = all.iter().find(is_it).ok_or_else(|| not_found(kind, name))?;
-            return Ok(Found::new(item, false, true));
+            return Ok(ItemView::new(item, false, true));
         }
-        Ok(Found::among(kind, caller, choose(kind, caller, name, &all)?, &all))
+        Ok(ItemView::among(kind, caller, choose(kind, caller, name, &all)?, &all))
     }
 
     /// Stores an item. Returns it, and whether it is new.
@@ -226,7 +227,7 @@ impl Items<'_> {
         name: &str,
         Content { description, definition, sharing }: Content,
         may_replace: bool,
-    ) -> Result<(Found, bool), Problem> {
+    ) -> Result<(ItemView, bool), Problem> {
         let Words { noun, .. } = words(self.kind);
         let is_free = |one: &Reference| self.kind != SavedKind::Set || one.name != GLOBAL_SET;
         let reference = Reference::parse(name).filter(is_free).ok_or_else(|| {
@@ -268,7 +269,7 @@ impl Items<'_> {
             SaveOutcome::TenantFull => return full("a tenant", MAX_PER_TENANT),
         };
         self.changed().await;
-        Ok((Found::new(&item, item.owner == self.caller.principal, true), is_new))
+        Ok((ItemView::new(&item, item.owner == self.caller.principal, true), is_new))
     }
 
     pub async fn delete(&self, name: &str) -> Result<(), Problem> {

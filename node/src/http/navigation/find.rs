@@ -6,7 +6,7 @@ use aeterna_index::query::in_slashes;
 use aeterna_repo::Readiness;
 use aeterna_syntax::navigation::{FileId, Files, Kinds, ParsedFile, Paths, Search, distance};
 
-use super::workspace::{Found, HOME, Workspace, folder_of, symbol, word};
+use super::workspace::{FilePage, HOME, Workspace, folder_of, symbol, word};
 
 /// Number of search results from which the files nearest to the current file are chosen.
 const NEAREST_AMONG: usize = 100;
@@ -14,7 +14,7 @@ const NEAREST_AMONG: usize = 100;
 impl Workspace {
     /// Returns all files of a repository that define a name, unless there are too many. One such
     /// search serves every file that uses the name, and needs no condition on paths.
-    fn all_defining(&self, query: &str, select: &str, kinds: Kinds) -> Option<Found> {
+    fn all_defining(&self, query: &str, select: &str, kinds: Kinds) -> Option<FilePage> {
         let mut found = self.search_once(&format!("{query} {select}"), NEAREST_AMONG);
         if found.next.is_some() && kinds == Kinds::Tags && !select.is_empty() {
             let of_kind =
@@ -28,7 +28,7 @@ impl Workspace {
         found.next.is_none().then_some(found)
     }
 
-    fn matching(&self, search: &Search<'_>) -> Vec<Found> {
+    fn matching(&self, search: &Search<'_>) -> Vec<FilePage> {
         let near = search.near;
         let has_symbols =
             search.everywhere || self.root(near.root).repository.symbols == Readiness::Ready;

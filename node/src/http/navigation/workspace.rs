@@ -68,14 +68,14 @@ pub struct Workspace {
     /// The object id of each file that a search has found, and a commit that has it.
     found: RefCell<HashMap<FileId, (String, String)>>,
     sources: RefCell<HashMap<FileId, Option<Arc<Source>>>>,
-    searches: RefCell<HashMap<String, Found>>,
+    searches: RefCell<HashMap<String, FilePage>>,
     held_bytes: Cell<usize>,
     work: Cell<usize>,
     gaps: RefCell<Vec<Skipped>>,
 }
 
 #[derive(Clone, Default)]
-pub struct Found {
+pub struct FilePage {
     /// With `select:symbol`, a file is listed with the kind of each of its symbols.
     pub files: Vec<(FileId, Option<SymbolKind>)>,
     pub next: Option<String>,
@@ -222,12 +222,12 @@ impl Workspace {
     }
 
     /// Returns the first page of a search. The result is cached for the rest of the lookup.
-    pub fn search_once(&self, query: &str, files: usize) -> Found {
+    pub fn search_once(&self, query: &str, files: usize) -> FilePage {
         let mut searches = self.searches.borrow_mut();
         searches.entry(query.to_owned()).or_insert_with(|| self.search(query, files, None)).clone()
     }
 
-    pub fn search(&self, query: &str, files: usize, cursor: Option<String>) -> Found {
+    pub fn search(&self, query: &str, files: usize, cursor: Option<String>) -> FilePage {
         self.work.set(self.work.get() + SEARCH_BYTES);
         let parameters = SearchParameters {
             q: format!("{}{query} case:yes", crate::saved::NO_DEFAULT),
@@ -245,7 +245,7 @@ impl Workspace {
                 Problem::internal()
             })
         });
-        let Some(answer) = answer else { return Found::default() };
+        let Some(answer) = answer else { return FilePage::default() };
         if !answer.complete {
             answer.skipped.into_iter().for_each(|gap| self.add_gap(gap));
         }
@@ -254,7 +254,7 @@ impl Workspace {
             let kind = SymbolKind::ALL.iter().copied().find(|kind| Some(kind.as_str()) == name);
             Some((self.file_of(result)?, kind))
         });
-        Found { files: files.collect(), next: answer.next_cursor }
+        FilePage { files: files.collect(), next: answer.next_cursor }
     }
 
     fn file_of(&self, result: SearchResult) -> Option<FileId> {
