@@ -99,7 +99,7 @@ fn repeat(repetition: &Repetition) -> Info {
     }
     let most = match repetition.max {
         Some(max) if required == repetition.min && max <= MAX_COPIES => max,
-        _ => return info.with_unknown_inside(),
+        _ => return info.opened(),
     };
     // Each number of copies is an alternative. If there are too many, only the required copies are known.
     let mut longer = info.clone();
@@ -108,7 +108,7 @@ fn repeat(repetition: &Repetition) -> Info {
         longer = longer.then(one.clone());
         union = union.or(longer.clone());
         if union.exact.is_none() {
-            return info.with_unknown_inside();
+            return info.opened();
         }
     }
     union
@@ -222,10 +222,5 @@ impl Info {
             suffix: exact.ends(BORDER),
             grams: GramExpr::and([self.grams, GramExpr::of_strings(&exact)]),
         }
-    }
-
-    /// Keeps the prefixes and suffixes of the matches, and allows any text between them.
-    fn with_unknown_inside(self) -> Self {
-        self.opened()
     }
 }
