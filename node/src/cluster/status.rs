@@ -420,7 +420,7 @@ impl Cluster {
         let kinds: [(&str, Vec<&Node>); 5] = [
             ("dead", nodes.iter().filter(state("dead")).collect()),
             ("slow to answer", nodes.iter().filter(state("suspected")).collect()),
-            ("about to stop", nodes.iter().filter(state("draining")).collect()),
+            ("draining, gets no shards", nodes.iter().filter(state("draining")).collect()),
             ("short of disk space: it gets no more shards", nodes.iter().filter(full).collect()),
             (
                 "out of disk space: it neither fetches nor indexes, and gets no more shards",

@@ -328,6 +328,7 @@ async fn record_failure(
     }
     let archive = inner.catalog.archive(id).await?.map(|archive| archive.phase);
     let waits_for_room = low_space.is_some() || error.is_disk_full();
+    let can_sync = job.kind != JobKind::Remove && archive.is_none() && !waits_for_room;
     let (code, message) = match low_space {
         Some(pause) => (NEARLY_FULL, pause.reason),
         None => (error.code(), error.to_string()),
@@ -365,7 +366,8 @@ async fn record_failure(
         }
     }
     let kind = if waits_for_room { EventKind::Paused } else { EventKind::Failed };
-    let again = next.map(|next| format!("; tried again at {}", rfc3339(next)));
+    let hint = if can_sync { "; `repo sync` tries now" } else { "" };
+    let again = next.map(|next| format!(" (next attempt at {}{hint})", rfc3339(next)));
     inner.event(id, kind, &format!("{message}{}", again.unwrap_or_default())).await;
     inner.publish(id).await
 }

@@ -327,7 +327,7 @@ async fn a_transient_failure_is_retried_up_to_the_limit() {
     let events = manager.events(added.id, 100).await.unwrap();
     let failures: Vec<_> = events.iter().filter(|e| e.kind == EventKind::Failed).collect();
     assert_eq!(failures.len(), 3);
-    assert!(failures[1].message.contains("tried again at"), "{failures:?}");
+    assert!(failures[1].message.contains("next attempt at"), "{failures:?}");
     manager.shutdown().await;
 }
 
