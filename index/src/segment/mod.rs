@@ -271,8 +271,8 @@ impl Segment {
         })
     }
 
-    /// Returns the ranges of units in which a match may span several units. If a match can cross lines, these are the
-    /// ranges of all blobs with several units, otherwise only of those with a line that was cut.
+    /// Returns one range of units for each blob in which a match can span units. With `crosses_lines`, that is every
+    /// blob of several pieces. Without it, only a blob that was cut in the middle of a line qualifies.
     pub(crate) fn wide(&self, view: &View, crosses_lines: bool) -> &[(u32, u32)] {
         let place = &self.wide[usize::from(crosses_lines)];
         place.get_or_init(|| {

@@ -11,7 +11,7 @@ use crate::languages::is_example;
 const FOLDER_FILES: [&[u8]; 5] = [b"mod", b"index", b"__init__", b"init", b"lib"];
 /// Names of folders with code that is kept for earlier versions.
 const LEGACY_FOLDERS: [&[u8]; 4] = [b"compat", b"_compat", b"legacy", b"deprecated"];
-/// If terms cover at least this share of a name, they count as covering all of it.
+/// The signal `whole_file_name` is set if the terms match more than this share of the letters of a file name.
 const WHOLE_NAME: f32 = 0.85;
 
 pub(super) fn name_start(path: &[u8]) -> usize {

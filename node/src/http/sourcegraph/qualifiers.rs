@@ -1,4 +1,5 @@
-//! Translates Sourcegraph's qualifiers.
+//! Translates each Sourcegraph qualifier into a condition on repositories, revisions, documents or commits, or into
+//! a search option.
 
 use aeterna_index::query::{self, ParseOptions};
 
