@@ -68,8 +68,8 @@ pub(crate) struct Figures {
     pub(crate) answers: Answers,
 }
 
-/// Sends all searches `repetitions` times, and keeps the times of the fastest pass. The engines take turns, so that
-/// other load on the machine affects all of them.
+/// Sends all searches, those for first pages `repetitions` times, and keeps the times of the fastest pass. The engines
+/// take turns, so that other load on the machine affects all of them.
 pub(crate) fn measure(
     engines: &mut [&mut dyn Engine],
     sets: &Sets,
@@ -85,7 +85,9 @@ pub(crate) fn measure(
             let all = engines.iter_mut().zip(&mut figures);
             let mut asked: Vec<_> = all.filter(|(engine, _)| is_asked(&***engine)).collect();
             let keep = if all_too { Some(&mut *paths) } else { None };
-            take_turns(&mut asked, set, patterns, want, repetitions.max(1), keep)?;
+            // The other searches take so long that noise hardly matters.
+            let passes = if want == Want::FirstPage && all_too { repetitions.max(1) } else { 1 };
+            take_turns(&mut asked, set, patterns, want, passes, keep)?;
         }
     }
     Ok(figures)

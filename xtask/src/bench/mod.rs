@@ -129,6 +129,9 @@ pub(crate) struct Measure {
     /// Leave Zoekt out
     #[arg(long)]
     without_zoekt: bool,
+    /// Leave csearch's searches out
+    #[arg(long)]
+    without_csearch: bool,
     /// Measure only these parts, and take the others' figures from the last run
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Part>,
@@ -144,7 +147,7 @@ pub(crate) struct Measure {
     /// What the random choices begin with: the same seed asks the same questions
     #[arg(long, default_value_t = 61)]
     seed: u64,
-    /// How often latencies are measured; the better time counts
+    /// How often first pages are measured; the better time counts
     #[arg(long, default_value_t = 2)]
     repetitions: usize,
     /// How many times the corpus the largest generated one is
@@ -320,11 +323,16 @@ impl Bench<'_> {
         run.agreement.clear();
         run.against_scan.clear();
 
-        let mut programs = Codesearch::new(&self.corpus.tree, &self.codesearch_index())?;
-        let engines: &mut [&mut dyn Engine] = &mut [&mut ripgrep, &mut programs];
-        let answers = self.ask(run, engines, &sets, 1, &mut paths)?;
-        let [scan, csearch] = answers.as_slice() else { bail!("two programs were asked") };
-        self.compare(run, "csearch", csearch, scan, &paths);
+        let mut csearch = Codesearch::new(&self.corpus.tree, &self.codesearch_index())?;
+        let mut programs: Vec<&mut dyn Engine> = vec![&mut ripgrep];
+        if !self.options.without_csearch {
+            programs.push(&mut csearch);
+        }
+        let answers = self.ask(run, &mut programs, &sets, 1, &mut paths)?;
+        let [scan, others @ ..] = answers.as_slice() else { bail!("ripgrep was not asked") };
+        for csearch in others {
+            self.compare(run, "csearch", csearch, scan, &paths);
+        }
 
         let mut zoekt = match self.zoekt {
             true => Some(Zoekt::serve(&self.zoekt_index())?),

@@ -353,13 +353,13 @@ fn scale(text: &mut String, run: &Run) -> Result<()> {
     )?;
     writeln!(
         text,
-        "| times | repositories | size | wall s | s ÷ GB | CPU s | peak memory | own memory | index ÷ size | first page p50 | p95 | max |\n|---|---|---|---|---|---|---|---|---|---|---|---|"
+        "| times | repositories | size | wall s | s ÷ GB | CPU s | peak memory | own memory | index ÷ size | first page p50 | p95 | max | question p50 | p95 |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|---|"
     )?;
     for row in &run.scale {
         let gigabytes = to_f64(row.bytes) / 1e9;
         writeln!(
             text,
-            "| {} | {} | {} | {:.0} | {:.1} | {:.0} | {} | {} | {:.2} | {:.1} | {:.1} | {:.1} |",
+            "| {} | {} | {} | {:.0} | {:.1} | {:.0} | {} | {} | {:.2} | {:.1} | {:.1} | {:.1} | {:.1} | {:.1} |",
             row.times,
             row.repositories,
             bytes(row.bytes),
@@ -371,7 +371,9 @@ fn scale(text: &mut String, run: &Run) -> Result<()> {
             to_f64(row.index_size) / to_f64(row.bytes.max(1)),
             row.first_page.p50,
             row.first_page.p95,
-            row.first_page.max
+            row.first_page.max,
+            row.question.p50,
+            row.question.p95
         )?;
     }
     Ok(())

@@ -158,6 +158,8 @@ pub(crate) struct Scale {
     pub(crate) anonymous: u64,
     pub(crate) index_size: u64,
     pub(crate) first_page: Distribution,
+    /// First pages of questions in plain English.
+    pub(crate) question: Distribution,
 }
 
 /// Ranks of the wanted documents, for one half of the labelled queries.

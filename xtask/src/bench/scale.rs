@@ -11,7 +11,7 @@ use super::engines::{Engine, Want};
 use super::measure::Distribution;
 use super::patterns::Pattern;
 use super::results::Scale;
-use super::{imports, indexing};
+use super::{imports, indexing, questions};
 
 const DEADLINE: Duration = Duration::from_secs(2 * 3600);
 /// Total sizes at which the server is measured, as multiples of the corpus.
@@ -85,6 +85,7 @@ impl<'a> Growing<'a> {
                 *best = self.server.search(pattern, Want::FirstPage)?.elapsed.min(*best);
             }
         }
+        let question = questions::time_first_pages(&self.server)?;
         let state = self.server.state()?;
         let point = Scale {
             times,
@@ -96,6 +97,7 @@ impl<'a> Growing<'a> {
             anonymous: state.anonymous,
             index_size: indexing::sizes(&self.data)?.0,
             first_page: Distribution::of(&latencies),
+            question,
         };
         println!(
             "{times} times, {} repositories: {:.1} s, index {} B, p95 {:.1} ms",

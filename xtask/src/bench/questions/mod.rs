@@ -90,7 +90,7 @@ fn score_answers(options: &Options, folder: &Path) -> Result<()> {
             let section = children::section(&format!("asking: {mode}"));
             for (repository, snapshot) in &present {
                 for question in &repository.questions {
-                    let name = &snapshot.name;
+                    let name = Some(&*snapshot.name);
                     let answer = search::ask(client, mode, name, &question.query, score::CUT)?;
                     outcomes.push(Outcome::new(mode, repository.half, question, answer));
                 }
@@ -105,19 +105,33 @@ fn score_answers(options: &Options, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-fn time_large_repository(options: &Options) -> Result<()> {
+fn questions_about_linux() -> Result<Vec<String>> {
     let file = paths::workspace()?.join(OWN_QUESTIONS).join("linux.txt");
     let text =
         fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
-    let questions: Vec<&str> =
-        text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+    let questions = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    Ok(questions.map(str::to_owned).collect())
+}
+
+/// Asks all repositories of a server the questions about Linux. The better of two times counts.
+pub(super) fn time_first_pages(server: &Aeterna) -> Result<Distribution> {
+    let client = Client::new(server.address());
+    let time = |text: &str| search::ask(&client, Mode::Question, None, text, PAGE);
+    let best = |text: &String| Ok(time(text)?.elapsed.min(time(text)?.elapsed));
+    let times = questions_about_linux()?.iter().map(best).collect::<Result<Vec<_>>>()?;
+    Ok(Distribution::of(&times))
+}
+
+fn time_large_repository(options: &Options) -> Result<()> {
+    let questions = questions_about_linux()?;
     let Corpus { name, git_dir, commit, files, bytes, .. } = Corpus::prepare(&options.source)?;
     let snapshot = Snapshot { name: "bench/large".to_owned(), git_dir, commit };
     let rows = with_server(options, &[&snapshot], |server, client| {
         let mut rows = Vec::new();
         for mode in Mode::ALL {
             let pass = || -> Result<Vec<search::Answer>> {
-                let ask = |text: &&str| search::ask(client, mode, &snapshot.name, text, PAGE);
+                let ask =
+                    |text: &String| search::ask(client, mode, Some(&snapshot.name), text, PAGE);
                 questions.iter().map(ask).collect()
             };
             let empty = pass()?.iter().filter(|answer| answer.paths.is_empty()).count();

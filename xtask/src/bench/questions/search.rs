@@ -22,8 +22,8 @@ pub(super) enum Mode {
 impl Mode {
     pub(super) const ALL: [Self; 4] = [Self::Exact, Self::AnyWord, Self::Default, Self::Question];
 
-    fn query(self, repository: &str, question: &str) -> String {
-        let filter = format!("repo:{repository}");
+    fn query(self, repository: Option<&str>, question: &str) -> String {
+        let filter = repository.map(|name| format!("repo:{name}")).unwrap_or_default();
         match self {
             Self::Exact => format!("patterntype:exact {filter} {question}"),
             Self::AnyWord => {
@@ -78,11 +78,11 @@ struct File {
     path: String,
 }
 
-/// Returns the first page for a question about one repository.
+/// Returns the first page for a question about one repository, or about all.
 pub(super) fn ask(
     client: &Client,
     mode: Mode,
-    repository: &str,
+    repository: Option<&str>,
     question: &str,
     page_size: usize,
 ) -> Result<Answer> {
@@ -137,7 +137,7 @@ mod tests {
     #[test]
     fn joined_words_lose_their_punctuation() {
         assert_eq!(
-            Mode::AnyWord.query("bench/mini.nvim", "Picker:find() OR top_k"),
+            Mode::AnyWord.query(Some("bench/mini.nvim"), "Picker:find() OR top_k"),
             r#"patterntype:exact repo:bench/mini.nvim ("Picker" OR "find" OR "OR" OR "top_k")"#
         );
     }
