@@ -25,6 +25,7 @@ mod mcp;
 mod saved;
 mod scip;
 mod serve;
+mod sink;
 mod slots;
 mod starting;
 mod stop;

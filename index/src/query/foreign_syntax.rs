@@ -16,7 +16,7 @@ const QUOTES: [(&str, &str); 4] = [("'", "'"), ("`", "`"), ("“„‟”", "”
 
 /// Alternative interpretations of a query that has no results as typed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Meant {
+pub struct Interpretations {
     /// Parts that were searched for as text and have a meaning in other tools.
     pub alerts: Vec<Alert>,
     /// Translated queries, the likeliest first.
@@ -33,10 +33,10 @@ struct Correction {
 
 /// Translates a query from the syntax of other search tools, one correction at a time.
 #[must_use]
-pub fn meant(input: &str, options: &ParseOptions<'_>) -> Meant {
-    let mut meant = Meant::default();
+pub fn interpretations(input: &str, options: &ParseOptions<'_>) -> Interpretations {
+    let mut interpretations = Interpretations::default();
     if find_pattern_type(input) != Ok(PatternType::Literal) {
-        return meant;
+        return interpretations;
     }
     let mut text = input.to_owned();
     let is_ungrouped = |query: &super::Query| {
@@ -49,12 +49,12 @@ pub fn meant(input: &str, options: &ParseOptions<'_>) -> Meant {
             let is_first = text == input;
             text.replace_range(start..end, &instead);
             let position = if is_first { start..end } else { 0..input.len() };
-            meant.alerts.push(Alert { code, message, position, rewrite: None });
+            interpretations.alerts.push(Alert { code, message, position, rewrite: None });
             continue;
         }
         let Ok(query) = parse_once(&text, options) else { break };
         if query.alerts.iter().any(|alert| alert.code == AlertCode::LiteralQuery) {
-            meant.queries.extend([quoted_phrase(&text), separate(&text)]);
+            interpretations.queries.extend([quoted_phrase(&text), separate(&text)]);
             break;
         }
         let is_sure = |alert: &Alert| is_sure(alert.code, has_or);
@@ -64,19 +64,19 @@ pub fn meant(input: &str, options: &ParseOptions<'_>) -> Meant {
             _ => break,
         }
     }
-    if meant.queries.is_empty() {
-        meant.queries.push(text);
+    if interpretations.queries.is_empty() {
+        interpretations.queries.push(text);
     }
     let mut known = vec![input.trim().to_owned()];
-    meant.queries.retain(|query| {
+    interpretations.queries.retain(|query| {
         let is_new = !known.contains(query) && parse_once(query, options).is_ok();
         known.push(query.clone());
         is_new
     });
-    for alert in &mut meant.alerts {
-        alert.rewrite = meant.queries.first().cloned();
+    for alert in &mut interpretations.alerts {
+        alert.rewrite = interpretations.queries.first().cloned();
     }
-    meant
+    interpretations
 }
 
 /// Returns whether an alert's rewrite is probably the intended query, given that the original has no results.
@@ -262,8 +262,8 @@ mod tests {
             ("foo.*bar or baz", "/foo.*bar/ OR baz"),
             ("lang:rust lang:go main", "(lang:rust OR lang:go) main"),
         ] {
-            let meant = meant(typed, &ParseOptions::new(&Linguist));
-            assert_eq!(meant.queries, [expected], "{typed}");
+            let interpretations = interpretations(typed, &ParseOptions::new(&Linguist));
+            assert_eq!(interpretations.queries, [expected], "{typed}");
         }
     }
 
@@ -275,8 +275,8 @@ mod tests {
             ("foo( bar", &["\"foo( bar\"", "foo bar"]),
             ("a OR", &["\"a OR\"", "a"]),
         ] {
-            let meant = meant(typed, &ParseOptions::new(&Linguist));
-            assert_eq!(meant.queries, expected, "{typed}");
+            let interpretations = interpretations(typed, &ParseOptions::new(&Linguist));
+            assert_eq!(interpretations.queries, expected, "{typed}");
         }
     }
 
@@ -295,8 +295,8 @@ mod tests {
             "'",
             "“”",
         ] {
-            let meant = meant(typed, &ParseOptions::new(&Linguist));
-            assert_eq!(meant, Meant::default(), "{typed}");
+            let interpretations = interpretations(typed, &ParseOptions::new(&Linguist));
+            assert_eq!(interpretations, Interpretations::default(), "{typed}");
         }
     }
 }

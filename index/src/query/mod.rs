@@ -43,7 +43,7 @@ pub use any::of_each_kind;
 pub use conditions::{Condition, ConditionOn, conditions};
 pub use dates::DateRange;
 pub use error::{Alert, AlertCode, ErrorCode, QueryError};
-pub use foreign_syntax::{Meant, meant};
+pub use foreign_syntax::{Interpretations, interpretations};
 pub(crate) use history::Field;
 pub use history::{HistoryKind, history_kind};
 pub use names::{NameMatch, NameMatcher};

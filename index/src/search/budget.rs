@@ -112,12 +112,10 @@ impl Budget {
         self.halted.store(false, Ordering::Relaxed);
     }
 
-    /// Continues the search after results were made and `waited` has passed. Bytes and matches that the results needed
-    /// do not count.
-    pub(crate) fn search_again(&self, waited: Duration) {
+    /// Continues the search after results were made. Bytes and matches that the results needed do not count.
+    pub(crate) fn search_again(&self) {
         self.bytes.limit_again();
         self.matches.limit_again();
-        self.extend(waited);
     }
 
     /// Extends the deadline by time that the search could not use.
@@ -204,7 +202,7 @@ mod tests {
             assert!(budget.read(40) && budget.matched(4));
             budget.allow_results();
             assert!(budget.read(1_000) && budget.matched(1_000));
-            budget.search_again(Duration::ZERO);
+            budget.search_again();
         }
         assert!(budget.read(20) && budget.matched(2));
         assert_eq!((budget.stopped(), budget.bytes()), (None, 2_100));

@@ -3,14 +3,12 @@
 //! Each part of the query gives two sets: documents that *may* match, and documents that *surely* match. NOT swaps and
 //! complements them, since a trigram expression only ever says "may".
 
-use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
-use super::compile::{Atom, Compiled, CompiledFilter, Expr};
+use super::compile::{Atom, Compiled, Expr};
 use super::definitions::languages_of;
 use super::history::ScannedUnits;
 use super::pace::{Pace, Stopped};
-use super::repositories::info_passes;
 use super::response::{SKIPPED_ITEMS, SearchError, Visible};
 use super::units::{blocks_of_paths, units_of, visible_units};
 use crate::IndexError;
@@ -19,14 +17,12 @@ use crate::document::{OmitReason, RepositoryId};
 use crate::languages::Language;
 use crate::plan::Plan;
 use crate::query::Field;
-use crate::query::tree::{Filter, Scope};
+use crate::query::tree::Scope;
 use crate::segment::View;
 use crate::segment::symbols::folded_name;
-use crate::segment::tables::{Blob, PATH_BLOCK, flag};
-use crate::shard::manifest::RepositoryState;
+use crate::segment::tables::{Blob, PATH_BLOCK};
+use crate::shard::Snapshot;
 use crate::shard::snapshot::Loaded;
-use crate::shard::{Changed, History, Snapshot};
-use crate::trigram::fold;
 
 #[derive(Clone)]
 struct Sets {
@@ -65,7 +61,7 @@ pub(crate) struct SegmentCandidates<'a> {
     read: OnceLock<Read>,
 }
 
-/// What the lists of a segment's contents leave to verify.
+/// The documents and units that remain after a segment's trigram lists were read.
 pub(crate) struct Read {
     /// Documents to verify.
     pub(crate) may: Bits,
@@ -217,158 +213,17 @@ pub(crate) fn candidates<'a>(
     })
 }
 
-struct Finder<'a, 'q> {
-    query: &'q Compiled,
-    snapshot: &'q Snapshot,
-    loaded: &'a Loaded,
-    view: View<'a>,
+pub(super) struct Finder<'a, 'q> {
+    pub(super) query: &'q Compiled,
+    pub(super) snapshot: &'q Snapshot,
+    pub(super) loaded: &'a Loaded,
+    pub(super) view: View<'a>,
     posting_bytes: u64,
 }
 
 impl Finder<'_, '_> {
-    fn documents(&self) -> u32 {
+    pub(super) fn documents(&self) -> u32 {
         self.view.documents.len()
-    }
-
-    fn visible(&self, visible: &Visible) -> Bits {
-        let mut allowed = self.of_visible_repositories(visible);
-        if self.query.about.is_of_accounts() {
-            let tickets = self.loaded.segment.tickets(&self.view);
-            allowed.and(
-                &tickets.visible_accounts(|id| visible.contains_account(id), self.documents()),
-            );
-        }
-        allowed
-    }
-
-    fn of_visible_repositories(&self, visible: &Visible) -> Bits {
-        let known = |id| self.snapshot.infos.contains_key(id) && visible.contains(id);
-        if self.loaded.segment.meta.repositories.iter().all(known) {
-            return (*self.loaded.alive).clone();
-        }
-        let mut allowed = self.of_repositories(|state| visible.contains(&state.info.id));
-        allowed.and(&self.loaded.alive);
-        allowed
-    }
-
-    fn of_repositories(&self, keep: impl Fn(&RepositoryState) -> bool) -> Bits {
-        let mut set = Bits::none(self.documents());
-        for id in &self.loaded.segment.meta.repositories {
-            if self.snapshot.manifest.repositories.get(id).is_some_and(&keep) {
-                let range = self.view.documents_in(*id);
-                set.insert_range(range.start, range.end);
-            }
-        }
-        set
-    }
-
-    fn filter(&self, filter: &CompiledFilter) -> Result<Bits, SearchError> {
-        Ok(match filter {
-            CompiledFilter::Repository(name) => {
-                self.of_repositories(|state| name.is_match(&state.info.name))
-            }
-            CompiledFilter::Revision(name, _) => self.of_revisions(|default, revision| {
-                name.is_match(revision) || default == Some(revision) && name.is_match("HEAD")
-            }),
-            CompiledFilter::Ticket(test) => {
-                self.loaded.segment.tickets(&self.view).passing(test, self.documents())
-            }
-            CompiledFilter::Other(filter) => self.other_filter(filter)?,
-        })
-    }
-
-    fn other_filter(&self, filter: &Filter) -> Result<Bits, IndexError> {
-        Ok(match filter {
-            Filter::Organisation(_)
-            | Filter::Archived(_)
-            | Filter::Fork(_)
-            | Filter::Visibility(_)
-            | Filter::License(_)
-            | Filter::Topic(_) => self.of_repositories(|state| {
-                info_passes(filter, &state.info, &state.texts).unwrap_or(false)
-            }),
-            Filter::Language(name) => {
-                let wanted = Language::from_name(name);
-                let is_wanted = |language: &Option<Language>| {
-                    wanted
-                        .zip(*language)
-                        .is_some_and(|(wanted, language)| wanted.includes(language))
-                };
-                let wanted: Vec<bool> =
-                    self.loaded.segment.languages.iter().map(is_wanted).collect();
-                self.of_documents(|document| {
-                    wanted.get(usize::from(document.language)).is_some_and(|wanted| *wanted)
-                })
-            }
-            Filter::Vendored => self.of_documents(|document| document.flags & flag::VENDORED != 0),
-            Filter::Generated => {
-                self.of_documents(|document| document.flags & flag::GENERATED != 0)
-            }
-            Filter::Author(part) => return self.by_author(part),
-            Filter::Updated(range) if self.query.history.is_some() => {
-                self.view.commits().documents(|commit| range.contains(i64::from(commit.seconds)))
-            }
-            Filter::Updated(range) => {
-                return self.of_changes(|_, change| range.contains(change.seconds));
-            }
-            // Compiling turned these into `CompiledFilter::Repository` and `CompiledFilter::Revision`.
-            Filter::Repository(_) | Filter::Revision(_) => Bits::none(self.documents()),
-        })
-    }
-
-    /// Returns the documents whose last author's name or address contains `part`, ignoring case.
-    fn by_author(&self, part: &str) -> Result<Bits, IndexError> {
-        let part = fold(part);
-        let is_wanted = |id: &RepositoryId| {
-            let history: &Arc<History> = self.snapshot.histories.get(id)?;
-            let authors = history.authors().iter();
-            Some((*id, authors.map(|author| fold(author).contains(&part)).collect()))
-        };
-        let repositories = &self.loaded.segment.meta.repositories;
-        let wanted: HashMap<RepositoryId, Vec<bool>> =
-            repositories.iter().filter_map(is_wanted).collect();
-        self.of_changes(|id, change| {
-            wanted.get(&id).is_some_and(|wanted| wanted[change.author as usize])
-        })
-    }
-
-    /// Returns the documents whose last change is known and passes `keep`.
-    fn of_changes(
-        &self,
-        keep: impl Fn(RepositoryId, &Changed) -> bool,
-    ) -> Result<Bits, IndexError> {
-        let changes = self.snapshot.changes(self.loaded, &self.view)?;
-        let mut set = Bits::none(self.documents());
-        for id in &self.loaded.segment.meta.repositories {
-            for document in self.view.documents_in(*id) {
-                if changes[document as usize].is_some_and(|change| keep(*id, &change)) {
-                    set.insert(document);
-                }
-            }
-        }
-        Ok(set)
-    }
-
-    fn of_documents(&self, keep: impl Fn(&crate::segment::tables::Document) -> bool) -> Bits {
-        let mut set = Bits::none(self.documents());
-        for number in 0..self.documents() {
-            if keep(&self.view.documents.get(number)) {
-                set.insert(number);
-            }
-        }
-        self.query.of_files(&self.view, set)
-    }
-
-    fn of_revisions(&self, keep: impl Fn(Option<&str>, &str) -> bool) -> Bits {
-        let mut set = Bits::none(self.documents());
-        for (id, revision, documents) in self.loaded.live.iter() {
-            let default =
-                self.snapshot.infos.get(&id).and_then(|info| info.default_branch.as_deref());
-            if keep(default, revision) {
-                set.insert_all(documents);
-            }
-        }
-        set
     }
 
     /// Applies the filters that every match must pass.
@@ -591,29 +446,4 @@ impl Finder<'_, '_> {
             }
         }
     }
-}
-
-/// Returns the revisions in the query that no visible repository has.
-pub(crate) fn unknown_revisions(
-    query: &Compiled,
-    snapshots: &[std::sync::Arc<Snapshot>],
-    visible: &Visible,
-) -> Vec<String> {
-    let mut unknown = Vec::new();
-    for filter in &query.filters {
-        let CompiledFilter::Revision(name, written) = filter else { continue };
-        let known = snapshots.iter().flat_map(|snapshot| &snapshot.manifest.repositories).any(
-            |(id, state)| {
-                visible.contains(id)
-                    && (state.revisions.keys().any(|revision| name.is_match(revision))
-                        || name.is_match("HEAD"))
-            },
-        );
-        if !known {
-            unknown.push(written.clone());
-        }
-    }
-    let mut seen = HashSet::new();
-    unknown.retain(|name| seen.insert(name.clone()));
-    unknown
 }

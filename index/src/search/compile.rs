@@ -11,8 +11,8 @@ use crate::query::tree::{
     Case, Filter, Matcher, Node, Pattern, QueryOptions, ResultType, Scope, Select,
 };
 use crate::query::{
-    self, About, Condition, Field, HistoryKind, LanguageNames, Meant, NameMatcher, ParseOptions,
-    QueryError, Together, parse, simplify,
+    self, About, Condition, Field, HistoryKind, Interpretations, LanguageNames, NameMatcher,
+    ParseOptions, QueryError, Together, parse, simplify,
 };
 use crate::symbols::SymbolKind;
 use crate::symbols::package::components;
@@ -56,8 +56,8 @@ pub fn history_kind(query: &str) -> Option<HistoryKind> {
 }
 
 /// Translates a query from the syntax of other search tools. Use this when the query as typed has no results.
-pub fn meant(query: &str) -> Meant {
-    query::meant(query, &ParseOptions::new(&Linguist))
+pub fn interpretations(query: &str) -> Interpretations {
+    query::interpretations(query, &ParseOptions::new(&Linguist))
 }
 
 /// Returns the qualifiers that every result must satisfy.

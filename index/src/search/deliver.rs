@@ -1,15 +1,14 @@
-//! Makes results and sends them, one batch at a time.
+//! Makes the results of a page, one batch at a time.
 
-use std::cell::Cell;
-use std::time::Instant;
-
+use super::event::Ranked;
 use super::held::Held;
 use super::key::RankKey;
-use super::output::{Output, Ranked};
-use super::response::{Match, SearchError};
+use super::response::Match;
 use super::running::Running;
+use super::serializer::Serializer;
 use super::verify::{Interrupted, Verified, Verifier};
 use super::windows::Places;
+use crate::IndexError;
 
 /// Approximate size of a batch of results, in bytes.
 const BATCH_BYTES: u64 = 8 << 20;
@@ -20,101 +19,41 @@ const SMALL_BATCH_BYTES: u64 = 256 << 10;
 const RESULT_BYTES: u64 = 512;
 const MATCH_BYTES: u64 = 256;
 
-pub(crate) struct Delivery<'a> {
-    running: Running<'a>,
-    batch: Batch<'a>,
-    pending: Pending,
-}
-
-enum Batch<'a> {
-    /// Returned to the caller.
-    Returned(Vec<Match>),
-    /// Sent to the output.
-    Written(&'a dyn Output, Vec<Ranked>),
-}
-
 /// The documents of a page whose results are not made yet.
-struct Pending {
+#[derive(Default)]
+pub(super) struct Pending {
     documents: std::vec::IntoIter<Verified>,
     /// Number of documents on the page before them.
     before: usize,
     places: Places,
-    /// Memory held by the batch that is being sent.
+    /// Memory of the batch that the caller has received last.
     held: Held,
 }
 
 impl Pending {
-    fn new(documents: Vec<Verified>, places: Places) -> Self {
-        Self { documents: documents.into_iter(), before: 0, places, held: Held::default() }
-    }
-}
-
-impl<'a> Delivery<'a> {
-    /// Makes the first batch of results, or all results if there is no output. Call it within
-    /// [`Workers::run`](super::workers::Workers::run).
-    pub(crate) fn start(
-        running: Running<'a>,
-        found: Vec<Verified>,
-        places: Places,
-    ) -> Result<Self, SearchError> {
-        let mut pending = Pending::new(found, places);
-        let batch = match running.output {
-            Some(output) => Batch::Written(output, pending.write_batch(running, output)?),
-            None => {
-                let found = pending.documents.by_ref().collect();
-                let made = running
-                    .made(found, |verifier, verified| running.results_of(verifier, &verified))?;
-                Batch::Returned(made.into_iter().flat_map(|(_, results)| results).collect())
-            }
-        };
-        Ok(Self { running, batch, pending })
+    pub(super) fn new(documents: Vec<Verified>, places: Places) -> Self {
+        Self { documents: documents.into_iter(), places, ..Self::default() }
     }
 
-    /// Starts with repositories, which need no content; `first` is the number of those before them.
-    pub(crate) fn of_repositories(
-        running: Running<'a>,
-        found: Vec<(RankKey, Match)>,
-        first: usize,
-    ) -> Self {
-        let batch = match running.output {
-            Some(output) => Batch::Written(output, written_repositories(output, found, first)),
-            None => Batch::Returned(found.into_iter().map(|(_, result)| result).collect()),
-        };
-        Self { running, batch, pending: Pending::new(Vec::new(), Places::default()) }
+    pub(super) fn is_empty(&self) -> bool {
+        self.documents.len() == 0
     }
 
-    /// Returns the results, or sends them and makes and sends the remaining ones. This blocks on the client, so the
-    /// thread must not hold a processor. `sent` is set once results were sent.
-    pub(crate) fn finish(mut self, sent: &Cell<bool>) -> Result<Vec<Match>, SearchError> {
-        let running = self.running;
-        let (output, mut batch) = match self.batch {
-            Batch::Returned(results) => return Ok(results),
-            Batch::Written(output, batch) => (output, batch),
-        };
-        loop {
-            if !batch.is_empty() {
-                sent.set(true);
-                let before = Instant::now();
-                if output.send(batch).is_break() {
-                    running.request.cancel.cancel();
-                }
-                running.budget.extend(before.elapsed());
-            }
-            if self.pending.documents.len() == 0 || !running.budget.go_on() {
-                return Ok(Vec::new());
-            }
-            batch = running.workers.run(|| self.pending.write_batch(running, output))?;
-        }
+    /// Makes all results without serializing them. Call it during the search's turn.
+    pub(super) fn make_all(&mut self, running: Running) -> Result<Vec<Match>, IndexError> {
+        let documents = self.documents.by_ref().collect();
+        let made = running
+            .made(documents, |verifier, verified| running.results_of(verifier, &verified))?;
+        Ok(made.into_iter().flat_map(|(_, results)| results).collect())
     }
-}
 
-impl Pending {
-    fn write_batch(
+    /// Makes and serializes the next results. Call it during the search's turn.
+    pub(super) fn write_batch(
         &mut self,
         running: Running,
-        output: &dyn Output,
-    ) -> Result<Vec<Ranked>, SearchError> {
-        // The previous batch was sent, so its memory is free.
+        serializer: &Serializer,
+    ) -> Result<Vec<Ranked>, IndexError> {
+        // The caller asks for more, so it is done with the previous batch.
         self.held = Held::default();
         let has_room = self.held.has_room(running.request.limits.held_bytes);
         let most = if has_room { BATCH_BYTES } else { SMALL_BATCH_BYTES };
@@ -123,7 +62,7 @@ impl Pending {
         self.before += documents.len();
         let made = running.made(documents, |verifier, verified| {
             let key = running.key_of(&verified);
-            Ok((key, write_document(running, output, verifier, verified)?))
+            Ok((key, write_document(running, serializer, verifier, verified)?))
         })?;
         let ranked = made.into_iter().map(|(rank, (key, results))| {
             self.held.add(results.iter().map(Vec::len).sum());
@@ -137,7 +76,7 @@ impl Pending {
 /// Returns the serialized results of a document. There are none if time ran out; the answer reports that.
 fn write_document(
     running: Running,
-    output: &dyn Output,
+    serializer: &Serializer,
     verifier: &mut Verifier,
     verified: Verified,
 ) -> Result<Vec<Vec<u8>>, Interrupted> {
@@ -145,32 +84,26 @@ fn write_document(
         return Ok(vec![written]);
     }
     match running.results_of(verifier, &verified) {
-        Ok(results) => Ok(results.into_iter().map(|result| written(output, result)).collect()),
+        Ok(results) => Ok(results.into_iter().map(|result| serializer.bytes_of(result)).collect()),
         Err(Interrupted::Budget) => Ok(Vec::new()),
         Err(error) => Err(error),
     }
 }
 
 /// Serializes repositories; `first` is the number of those before them.
-pub(crate) fn written_repositories(
-    output: &dyn Output,
+pub(super) fn written_repositories(
+    serializer: &Serializer,
     found: Vec<(RankKey, Match)>,
     first: usize,
 ) -> Vec<Ranked> {
     let ranked = found.into_iter().zip(first as u64 + 1..);
     let ranked = ranked.map(|((key, result), within)| Ranked {
         key,
-        results: vec![written(output, result)],
+        results: vec![serializer.bytes_of(result)],
         window: 0,
         within,
     });
     ranked.collect()
-}
-
-fn written(output: &dyn Output, result: Match) -> Vec<u8> {
-    let mut written = Vec::new();
-    output.write(result, &mut written);
-    written
 }
 
 fn next_batch(

@@ -21,16 +21,16 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::cursor::{cursor_at, place_of, states_of};
-use super::output::Ranked;
+use super::event::Ranked;
 use super::response::{Progress, SearchResponse, SkipReason, Skipped};
 use super::summary::{Summary, Together};
 
 /// Position of a source's cursor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
-    /// See [`Ranked::window`].
+    /// Number of candidates before the window.
     pub window: u64,
-    /// See [`Ranked::within`].
+    /// Number of the window's results before the position.
     pub within: u64,
 }
 
@@ -182,13 +182,13 @@ impl Gather {
         self.united_taken = taken;
     }
 
-    /// Adds the repositories that a source has parts of, from [`Output::in_parts`](super::Output::in_parts). This must
+    /// Adds the repositories that a source has parts of, from [`InParts`](super::SearchEvent::InParts). This must
     /// precede the source's results.
     pub fn in_parts(&mut self, source: usize, found: Vec<Ranked>) {
         self.sources[source].parts = found;
     }
 
-    /// Sets the state that a source searches, from [`Output::pinned`](super::Output::pinned).
+    /// Sets the state that a source searches, from [`Pinned`](super::SearchEvent::Pinned).
     pub fn begin(&mut self, source: usize, pinned: String) {
         self.sources[source].pinned = pinned;
     }

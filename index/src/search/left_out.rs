@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::budget::Stop;
-use super::candidates::{SegmentCandidates, unknown_revisions};
+use super::candidates::SegmentCandidates;
+use super::filters::unknown_revisions;
 use super::history;
 use super::past::{NO_COMMIT_THAT_OLD, NOT_IN_HISTORY, NOT_INDEXED};
 use super::response::{Alert, SKIPPED_ITEMS, SearchError, SkipReason, Skipped};

@@ -6,13 +6,16 @@ mod chunks;
 mod collect;
 mod compile;
 mod containers;
+mod context;
 mod cursor;
 mod definitions;
 mod deliver;
 mod encoded;
+mod event;
 mod execute;
 mod expression;
 mod facets;
+mod filters;
 mod gather;
 mod held;
 mod history;
@@ -22,9 +25,11 @@ mod left_out;
 mod line_feeds;
 mod matches;
 mod merge;
+mod mode;
 mod order;
 mod output;
 mod pace;
+mod pager;
 mod parts;
 mod past;
 mod pin;
@@ -35,7 +40,9 @@ mod rank_tickets;
 mod repositories;
 mod response;
 mod running;
+mod serializer;
 mod simulation;
+mod steps;
 mod summary;
 mod turns;
 mod unindexed;
@@ -43,23 +50,26 @@ mod unit_cache;
 mod units;
 mod verify;
 mod weights;
+mod window_size;
 mod windows;
 mod wording;
 mod workers;
 
 pub use budget::Cancel;
 pub use compile::{
-    EachKind, Linguist, about, conditions, depends_on_time, history_kind, meant, of_each_kind,
-    together,
+    EachKind, Linguist, about, conditions, depends_on_time, history_kind, interpretations,
+    of_each_kind, together,
 };
 pub use cursor::{cursor_at, place_of, states_of};
+pub use event::{Ranked, SearchEvent};
+pub use execute::Search;
 pub(crate) use execute::Searcher;
-pub use execute::page_of;
 pub use gather::{Ending, Gather, Gathered, Place, Step};
 pub use held::Held;
 pub use history::{FoundChange, FoundHunk, FoundLine};
 pub use key::RankKey;
-pub use output::{Output, Ranked};
+pub use mode::page_of;
+pub use output::Output;
 pub use parts::SearchedPart;
 pub use past::names_past_revision;
 pub use pin::is_cursor_of;
@@ -71,5 +81,6 @@ pub use response::{
     SearchRequest, SearchResponse, SkipReason, Skipped, StepTime, SymbolHit, UnindexedRepository,
     Visible,
 };
+pub use serializer::WriteResult;
 pub use summary::Summary;
 pub use weights::Weights;

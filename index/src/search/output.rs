@@ -1,9 +1,10 @@
-//! The interface that receives the results of a search.
+//! Pushes the results of a search to a receiver, for callers that prefer callbacks to iterating over a search.
 
 use std::ops::ControlFlow;
 
-use super::key::RankKey;
-use super::response::{Match, Progress, SearchResponse};
+use super::event::{Ranked, SearchEvent};
+use super::execute::Search;
+use super::response::{Match, Progress, SearchError, SearchResponse};
 
 /// Receiver of the results of a search, in rank order, while later ones are still being made.
 ///
@@ -70,16 +71,35 @@ pub trait Output: Sync {
     fn progress(&self, _progress: Progress) {}
 }
 
-/// A document or repository that was found, with its results.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ranked {
-    /// Key that ranks it among others.
-    pub key: RankKey,
-    /// Results as serialized by [`Output::write`]: the document or repository, or the document's definitions. It is
-    /// empty if none is of the requested kind, or if time ran out.
-    pub results: Vec<Vec<u8>>,
-    /// With `within`, the cursor position right after it, for [`cursor_at`](super::cursor_at).
-    pub window: u64,
-    /// See `window`.
-    pub within: u64,
+impl Search<'_> {
+    /// Passes all events to `output`, and returns the response. The search must serialize with [`Output::write`].
+    ///
+    /// # Errors
+    /// When the search fails, possibly after some results were sent, or when `output` cancels it.
+    pub fn send_to(&mut self, output: &dyn Output) -> Result<SearchResponse, SearchError> {
+        loop {
+            match self.next().transpose()? {
+                Some(SearchEvent::Pinned { cursor, closed }) => {
+                    self.task.closed_elsewhere = output.pinned(&cursor, &closed);
+                }
+                Some(SearchEvent::InParts(found)) => {
+                    self.task.parts_elsewhere = output.in_parts(found);
+                }
+                Some(SearchEvent::Results(ranked)) => {
+                    if output.send(ranked).is_break() {
+                        self.task.request.cancel.cancel();
+                        return Err(SearchError::Cancelled);
+                    }
+                }
+                Some(SearchEvent::Progress(progress)) => output.progress(progress),
+                None => {
+                    let response = self.response()?;
+                    if !self.can_resume() || output.pause(&response).is_break() {
+                        return Ok(response);
+                    }
+                    self.resume();
+                }
+            }
+        }
+    }
 }

@@ -21,7 +21,7 @@ pub(crate) struct Pace<'a> {
 pub(crate) struct Stopped;
 
 impl<'a> Pace<'a> {
-    /// Creates the limits for one thread of a search. Use them within [`Workers::run`].
+    /// Creates the limits for one thread of a search. Use them during the search's turn.
     pub(crate) fn new(budget: &'a Budget, workers: &'a Workers<'a>) -> Self {
         Self { budget, workers: Some(workers), left: Cell::new(STEPS_PER_CHECK) }
     }

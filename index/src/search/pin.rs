@@ -7,6 +7,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::compile::history_kind;
 use super::cursor::Cursor;
 use super::response::{SearchError, SearchRequest, SkipReason, Skipped};
+use super::window_size::Growth;
 use crate::shard::past::PastRevisions;
 use crate::shard::{Shard, Snapshot};
 
@@ -18,6 +19,7 @@ pub(super) struct Pinned {
     pub(super) cursor: Cursor,
     /// Requested shards that are not open.
     pub(super) closed: Vec<u32>,
+    pub(super) growth: Growth,
 }
 
 /// Selects the open shards that a request is for; `count` is the total number of shards.
@@ -42,8 +44,11 @@ fn at_current_states(shards: Vec<Arc<Shard>>, count: u32, request: &SearchReques
     let current = if is_of_history(request) { Shard::commit_view } else { Shard::snapshot };
     let snapshots: Vec<_> = shards.iter().map(|shard| current(shard)).collect();
     let states = shards.iter().zip(&snapshots);
+    // The windows of a shared query are small anyway, and its cursors may go to a node of an earlier release.
+    let doubles = request.share > 1 || is_of_history(request);
+    let growth = if doubles { Growth::Double } else { Growth::Quarter };
     let cursor = Cursor {
-        request: hash(request, count),
+        request: hash(request, count, growth),
         share: request.share.max(1),
         window: 0,
         within: 0,
@@ -54,7 +59,7 @@ fn at_current_states(shards: Vec<Arc<Shard>>, count: u32, request: &SearchReques
     closed.retain(|number| !is_open(number));
     closed.sort_unstable();
     closed.dedup();
-    Pinned { shards, snapshots, cursor, closed }
+    Pinned { shards, snapshots, cursor, closed, growth }
 }
 
 pub(super) fn not_open(closed: &[u32]) -> Skipped {
@@ -74,9 +79,7 @@ fn at_cursor(
     past: &PastRevisions,
 ) -> Result<Pinned, SearchError> {
     let cursor = Cursor::decode(text).ok_or(SearchError::BadCursor)?;
-    if cursor.request != hash(request, count) {
-        return Err(SearchError::BadCursor);
-    }
+    let growth = growth_of(&cursor, request, count).ok_or(SearchError::BadCursor)?;
     let is_of_history = is_of_history(request);
     let found = cursor.shards.iter().map(|(number, state)| {
         let shard = shards.iter().find(|shard| shard.number() == *number)?;
@@ -88,13 +91,20 @@ fn at_cursor(
     });
     let found: Option<Vec<_>> = found.collect();
     let (shards, snapshots) = found.ok_or(SearchError::ExpiredCursor)?.into_iter().unzip();
-    Ok(Pinned { shards, snapshots, cursor, closed: Vec::new() })
+    Ok(Pinned { shards, snapshots, cursor, closed: Vec::new(), growth })
 }
 
 /// Returns a hash of the settings that the results depend on.
-fn hash(request: &SearchRequest, count: u32) -> u64 {
+fn hash(request: &SearchRequest, count: u32, growth: Growth) -> u64 {
     let history = if is_of_history(request) { "\0history" } else { "" };
-    xxh3_64(format!("{}\0{}\0{count}{history}", request.query, request.facets).as_bytes())
+    let growth = if growth == Growth::Quarter { "\0quarter" } else { "" };
+    xxh3_64(format!("{}\0{}\0{count}{history}{growth}", request.query, request.facets).as_bytes())
+}
+
+/// Returns how the windows of a cursor's search grow, or `None` if the cursor is of another request.
+fn growth_of(cursor: &Cursor, request: &SearchRequest, count: u32) -> Option<Growth> {
+    let fits = |growth: &Growth| cursor.request == hash(request, count, *growth);
+    [Growth::Quarter, Growth::Double].into_iter().find(fits)
 }
 
 fn is_of_history(request: &SearchRequest) -> bool {
@@ -104,5 +114,5 @@ fn is_of_history(request: &SearchRequest) -> bool {
 /// Returns whether a search for this request in `count` shards made the cursor. A version that cannot search the
 /// history, and so searches the code for the same query, makes another one.
 pub fn is_cursor_of(cursor: &str, request: &SearchRequest, count: u32) -> bool {
-    Cursor::decode(cursor).is_some_and(|cursor| cursor.request == hash(request, count))
+    Cursor::decode(cursor).is_some_and(|cursor| growth_of(&cursor, request, count).is_some())
 }

@@ -29,21 +29,21 @@ impl Evidence {
     }
 }
 
-impl Collector<'_> {
+impl Collector {
     /// Returns every repository found. Those whose name satisfies the query come first, then those with the most
     /// matching documents. A matching description does not count as a document. Repositories are missing if time runs
     /// out; the answer reports that.
-    pub(super) fn repository_results(&self) -> Vec<(RankKey, Match)> {
+    pub(super) fn repository_results(&self, running: Running) -> Vec<(RankKey, Match)> {
         let mut found: BTreeMap<RepositoryId, Evidence> = BTreeMap::new();
         for (id, documents) in &self.repositories {
-            found.entry(self.running.whole(*id)).or_default().add(*id, *documents);
+            found.entry(running.whole(*id)).or_default().add(*id, *documents);
         }
-        if self.running.query.options.result_type == ResultType::Repository {
+        if running.query.options.result_type == ResultType::Repository {
             let states =
-                self.running.snapshots.iter().flat_map(|snapshot| &snapshot.manifest.repositories);
-            let (query, pace) = (self.running.query, self.running.pace());
+                running.snapshots.iter().flat_map(|snapshot| &snapshot.manifest.repositories);
+            let (query, pace) = (running.query, running.pace());
             let holds = |state, texts: &[&str]| holds((query, &pace), &query.expr, state, texts);
-            for (id, state) in states.filter(|(id, _)| self.running.request.visible.contains(id)) {
+            for (id, state) in states.filter(|(id, _)| running.request.visible.contains(id)) {
                 let name = &state.info.name;
                 let Ok(is_found) = holds(state, &[name, &state.texts.description]) else { break };
                 if is_found {
@@ -58,7 +58,7 @@ impl Collector<'_> {
         }
         let ranked = found.into_iter().filter_map(|(repository, evidence)| {
             let Evidence { part, named, documents } = evidence;
-            let found = self.repository(part?, documents)?;
+            let found = running.repository_result(part?, documents)?;
             let name = found.repository.name.clone();
             let key = RepositoryKey { named, documents, name, repository };
             Some((RankKey::from(key), found))
@@ -67,10 +67,12 @@ impl Collector<'_> {
         ranked.sort_by(|(a, _), (b, _)| a.cmp(b));
         ranked
     }
+}
 
-    fn repository(&self, id: RepositoryId, documents: u64) -> Option<Match> {
-        let repository = Arc::clone(self.running.info(id)?);
-        let mut states = self.running.snapshots.iter();
+impl Running<'_> {
+    fn repository_result(&self, id: RepositoryId, documents: u64) -> Option<Match> {
+        let repository = Arc::clone(self.info(id)?);
+        let mut states = self.snapshots.iter();
         let state = states.find_map(|snapshot| snapshot.manifest.repositories.get(&id))?;
         let mut branches: Vec<String> = state.revisions.keys().cloned().collect();
         branches.sort_by_key(|name| Some(name) != repository.default_branch.as_ref());
@@ -119,7 +121,7 @@ pub(super) fn unknown_attributes(running: Running) -> impl Iterator<Item = Alert
     let unknown = move |filter: &Filter| {
         let all = snapshots.iter().flat_map(|snapshot| snapshot.described());
         let mut visible = all.filter(|(info, _)| request.visible.contains(&info.id));
-        !visible.any(|(info, texts)| is_told(filter, info, texts))
+        !visible.any(|(info, texts)| is_reported(filter, info, texts))
     };
     let alerts = query.unknown_attributes.iter();
     alerts.filter(move |(filter, _)| unknown(filter)).map(|(_, alert)| alert.clone())
@@ -187,7 +189,7 @@ fn passes(filter: &CompiledFilter, state: &RepositoryState) -> bool {
 
 /// Returns whether the repository has an attribute that only a forge can report. `false` also stands for an unknown
 /// value.
-fn is_told(filter: &Filter, info: &RepositoryInfo, texts: &ForgeTexts) -> bool {
+fn is_reported(filter: &Filter, info: &RepositoryInfo, texts: &ForgeTexts) -> bool {
     match filter {
         Filter::Archived(_) => info.archived,
         Filter::Fork(_) => info.fork,

@@ -57,10 +57,8 @@ pub struct Limits {
     pub documents: usize,
     /// Maximum number of match ranges returned per document. The document's match count stays exact.
     pub ranges_per_document: usize,
-    /// Bytes of results that all searches of the process may hold before they send them to their [`Output`]. One search
-    /// may hold a quarter of that. Further results are made when they are sent.
-    ///
-    /// [`Output`]: super::Output
+    /// Bytes of results that all searches of the process may hold before their callers take them. One search may hold a
+    /// quarter of that. Further results are made when the caller asks for them.
     pub held_bytes: usize,
     /// Maximum number of bytes returned of one line. A longer line is cut around its match.
     pub line_bytes: usize,
@@ -133,9 +131,9 @@ pub struct SearchRequest {
     /// searches smaller windows of candidates accordingly. With more than one, a revision that this search does not
     /// find is no error, since another search may find it.
     pub share: u32,
-    /// Number of results after which a search with an output pauses, for callers that merge several searches. To avoid
+    /// Number of results after which a [`Search`](super::Search) pauses, for callers that merge several searches. To avoid
     /// verifying another window, it pauses with as few as half of them. After each pause it looks for as many results
-    /// again as it has sent; the page size does not end it. See [`Output::pause`](super::Output::pause).
+    /// again as it has sent; the page size does not end it. See [`Search::resume`](super::Search::resume).
     pub first: Option<usize>,
     /// Cursor of the previous page. The search continues on the same shards and with the same `share`. The cursor has
     /// expired unless all of those shards are still open and in `shards`.

@@ -7,13 +7,13 @@ use super::budget::Budget;
 use super::candidates::SegmentCandidates;
 use super::chunks::ChunkOptions;
 use super::compile::Compiled;
-use super::execute::Mode;
 use super::key::{DocumentKey, RankKey};
-use super::output::Output;
+use super::mode::Mode;
 use super::pace::Pace;
 use super::parts::SearchedPart;
 use super::question::Shortlist;
 use super::response::{Chunk, Match, MatchKind, SearchRequest, SymbolHit};
+use super::serializer::Serializer;
 use super::unit_cache::UnitCache;
 use super::verify::{Interrupted, Verified, Verifier};
 use super::workers::Workers;
@@ -35,7 +35,10 @@ pub(crate) struct Running<'a> {
     pub(crate) snapshots: &'a [Arc<Snapshot>],
     pub(crate) segments: &'a [SegmentCandidates<'a>],
     pub(crate) budget: &'a Budget,
-    pub(crate) output: Option<&'a dyn Output>,
+    /// `None` if the response holds the results.
+    pub(crate) serializer: Option<&'a Serializer<'a>>,
+    /// Whether the caller merges the repositories that are indexed in parts.
+    pub(crate) parts_elsewhere: bool,
     pub(crate) workers: &'a Workers<'a>,
     pub(crate) unit_cache: &'a UnitCache,
     /// The documents to read, if the query is a question.
@@ -88,7 +91,7 @@ impl<'a> Running<'a> {
         Verifier::new(self.query, self.segments, self.pace(), keep)
     }
 
-    /// Returns the limits for one thread. Call it within [`Workers::run`].
+    /// Returns the limits for one thread. Call it during the search's turn.
     pub(super) fn pace(&self) -> Pace<'a> {
         Pace::new(self.budget, self.workers)
     }

@@ -60,7 +60,7 @@ pub(crate) struct Verified {
     /// For a question, the bytes whose lines are shown. The hits lie in these lines.
     pub(crate) passage: Option<Range<u32>>,
     pub(crate) score: f32,
-    /// The serialised result, if the output already produced it during verification.
+    /// The serialized result, if it was made during verification.
     pub(crate) written: Option<Vec<u8>>,
 }
 

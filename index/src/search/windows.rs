@@ -3,44 +3,33 @@
 use std::vec;
 
 use super::candidates::SegmentCandidates;
-use super::collect::{Collector, Page};
+use super::collect::Collector;
 use super::compile::Compiled;
 use super::cursor::Cursor;
-use super::execute::Mode;
 use super::held::Held;
+use super::mode::Mode;
 use super::order::{Candidate, Order};
-use super::output::Output;
 use super::response::Progress;
 use super::running::Running;
 use super::verify::{Interrupted, Verified, Verifier};
 use super::workers::Workers;
 use crate::IndexError;
 
-/// Content of the first window, in bytes. Results are ranked within a window. It must be large enough to contain the
-/// best results of a common word, and small enough to take a few milliseconds. Searches that share the work on a query
-/// divide it among them.
-const FIRST_WINDOW: u64 = 1 << 20;
-/// Minimum content of the first window of each of these searches, in bytes.
-const SMALLEST_WINDOW: u64 = 64 << 10;
-/// Maximum content of each later window, in bytes, divided likewise. A later window has at most as many candidates as
-/// all earlier ones together, so that a nearly full page does not wait for much more than it needs.
-const NEXT_WINDOW: u64 = 16 << 20;
-const WINDOW_CANDIDATES: usize = 1 << 16;
 /// Bytes that a candidate counts for in a window besides its content.
 const CANDIDATE_COST: u64 = 512;
-/// Number of documents that a thread takes at a time.
-const BATCH: usize = 16;
+/// Minimum number of documents that a thread takes at a time.
+const BATCH: usize = 4;
 /// Minimum number of matches kept per document for ranking, however few are returned.
 const RANKED_HITS: usize = 1_000;
 /// Number of matches kept per document while all candidates are verified, as long as there is memory.
 const KEPT_HITS: usize = 64;
 
-pub(crate) fn first_window(share: u32) -> u64 {
-    (FIRST_WINDOW / u64::from(share.max(1))).max(SMALLEST_WINDOW)
-}
-
-pub(crate) fn next_window(share: u32) -> u64 {
-    (NEXT_WINDOW / u64::from(share.max(1))).max(FIRST_WINDOW)
+#[derive(Default)]
+pub(crate) struct Page {
+    pub(crate) results: Vec<Verified>,
+    pub(crate) places: Places,
+    /// Cursor position of the next page.
+    pub(crate) next: Option<(u64, u64)>,
 }
 
 /// Cursor positions after each result of a page.
@@ -75,11 +64,10 @@ impl Places {
     }
 }
 
-pub(crate) struct Windows<'a> {
-    running: Running<'a>,
+pub(crate) struct Windows {
     order: Order,
-    /// Output that writes results during verification, while their text is in memory.
-    at_once: Option<&'a dyn Output>,
+    /// Whether results are serialized during verification, while their text is in memory.
+    writes_at_once: bool,
     held: Held,
     /// Start of the window from which results are taken.
     start: usize,
@@ -88,176 +76,151 @@ pub(crate) struct Windows<'a> {
     /// The window's other results, once it is verified.
     ready: Option<vec::IntoIter<Verified>>,
     /// Number of candidates verified, from the first.
-    looked_at: usize,
+    verified: usize,
 }
 
-impl<'a> Windows<'a> {
+impl Windows {
     /// Starts at the cursor, with nothing verified.
     pub(crate) fn new(
-        running: Running<'a>,
+        running: Running,
         mut order: Order,
         cursor: &Cursor,
     ) -> Result<Self, IndexError> {
-        let Running { query, segments, workers, .. } = running;
-        let mode = running.mode;
+        let Running { query, mode, segments, workers, .. } = running;
         // Every matching document is on the page, whatever its rank.
         let is_result_each = !mode.symbols && !mode.repositories && mode.page >= order.len();
-        let at_once = running.output.filter(|_| mode.exhaustive && is_result_each);
+        let writes_at_once = mode.exhaustive && is_result_each;
         let start = usize::try_from(cursor.window).unwrap_or(usize::MAX);
         while order.len() < start && order.read_more(query, segments, workers)? {}
         let start = start.min(order.len());
         let within = usize::try_from(cursor.within).unwrap_or(usize::MAX);
         let held = Held::default();
-        Ok(Self { running, order, at_once, held, start, within, ready: None, looked_at: start })
+        Ok(Self { order, writes_at_once, held, start, within, ready: None, verified: start })
     }
 
-    /// Returns up to `most` further results. Windows are verified until there are enough or no candidate is left.
-    pub(crate) fn page(
+    /// Adds the results of one window to a page, until the page has `most`. Returns whether the page is finished.
+    pub(crate) fn fill(
         &mut self,
+        running: Running,
+        page: &mut Page,
         most: usize,
         collector: &mut Collector,
-    ) -> Result<Page, IndexError> {
-        let mut page = self.so_far();
-        self.report_progress();
-        loop {
-            let (first, skipped) = (page.results.len(), self.within);
-            let mut ready = match self.ready.take() {
-                Some(ready) => ready,
-                None => self.next_window(collector)?,
-            };
-            let is_last = self.is_last()?;
-            (page.looked_at, page.of) = (self.looked_at, self.order.len());
-            page.results.extend(ready.by_ref().take(most.saturating_sub(first)));
-            self.within = skipped.saturating_add(page.results.len() - first);
-            let (window, end) = (self.start as u64, self.looked_at);
-            let here = (window, self.within as u64);
-            let is_whole = self.start == 0 && is_last;
-            let left = ready.len();
-            // After the last result of a window, the cursor moves to the next window. If there is only one, it stays,
-            // so that the counts on the following page are as exact as on this one.
-            let after = if left > 0 || is_whole { here } else { (end as u64, 0) };
-            page.places.0.push(Taken {
-                first,
-                window,
-                skipped: skipped as u64,
-                end: page.results.len(),
-                after,
-            });
-            if left > 0 {
-                page.next = Some(here);
-                // Only a search that pauses continues with them.
-                self.ready = self.running.request.first.is_some().then_some(ready);
-                return Ok(page);
-            }
-            if is_last || !self.running.budget.go_on() {
-                return Ok(page);
-            }
-            (self.start, self.within) = (end, 0);
-            if page.results.len() >= self.enough(most) {
-                page.next = Some((end as u64, 0));
-                return Ok(page);
-            }
+    ) -> Result<bool, IndexError> {
+        let (first, skipped) = (page.results.len(), self.within);
+        let mut ready = match self.ready.take() {
+            Some(ready) => ready,
+            None => self.next_window(running, collector)?,
+        };
+        let is_last = self.is_last(running)?;
+        page.results.extend(ready.by_ref().take(most.saturating_sub(first)));
+        self.within = skipped.saturating_add(page.results.len() - first);
+        let (window, end) = (self.start as u64, self.verified);
+        let here = (window, self.within as u64);
+        let is_whole = self.start == 0 && is_last;
+        let left = ready.len();
+        // After the last result of a window, the cursor moves to the next window. If there is only one, it stays, so
+        // that the counts on the following page are as exact as on this one.
+        let after = if left > 0 || is_whole { here } else { (end as u64, 0) };
+        let skipped = skipped as u64;
+        page.places.0.push(Taken { first, window, skipped, end: page.results.len(), after });
+        let pauses = running.request.first.is_some();
+        if left > 0 {
+            page.next = Some(here);
+            self.ready = pauses.then_some(ready);
+            return Ok(true);
         }
-    }
-
-    /// Returns the number of results after which no further window is verified. A search that is merged with others
-    /// stops at half of `most`, as the others may supply the rest.
-    fn enough(&self, most: usize) -> usize {
-        if self.running.request.first.is_some() { most.div_ceil(2) } else { most }
+        if is_last || !running.budget.go_on() {
+            return Ok(true);
+        }
+        (self.start, self.within) = (end, 0);
+        // A search that is merged with others verifies no further window for the second half of its page, as the others
+        // may supply the rest.
+        let enough = if pauses { most.div_ceil(2) } else { most };
+        let is_full = page.results.len() >= enough;
+        page.next = is_full.then_some((end as u64, 0));
+        Ok(is_full)
     }
 
     /// Verifies the window at `start`. Returns its results in order, without those that earlier pages have.
     fn next_window(
         &mut self,
+        running: Running,
         collector: &mut Collector,
     ) -> Result<vec::IntoIter<Verified>, IndexError> {
-        let window = self.window(self.start)?;
-        let found = match self.running.query.question.as_ref().zip(self.running.shortlist) {
+        let window = self.window(running)?;
+        let found = match running.query.question.as_ref().zip(running.shortlist) {
             Some((question, shortlist)) if self.start == 0 => {
-                shortlist.answer(question, self.running)?
+                shortlist.answer(question, running)?
             }
             // The shortlist is the only window.
             Some(_) => Vec::new(),
-            None => self.verify(&window)?,
+            None => self.verify(running, &window)?,
         };
-        self.looked_at = self.start + window.len();
-        self.report_progress();
-        let mut ready = collector.take_window(found).into_iter();
+        self.verified = self.start + window.len();
+        let mut ready = collector.take_window(running, found)?.into_iter();
         ready.by_ref().take(self.within).for_each(drop);
         Ok(ready)
     }
 
-    /// Returns the progress so far, as a page without results.
-    pub(crate) fn so_far(&self) -> Page {
-        Page { looked_at: self.looked_at, of: self.order.len(), ..Page::default() }
+    pub(crate) fn progress(&self) -> Progress {
+        Progress { verified: self.verified as u64, candidates: self.order.len() as u64 }
     }
 
-    fn report_progress(&self) {
-        if let Some(output) = self.running.output {
-            let (verified, candidates) = (self.looked_at as u64, self.order.len() as u64);
-            output.progress(Progress { verified, candidates });
-        }
-    }
-
-    fn is_last(&mut self) -> Result<bool, IndexError> {
-        while self.looked_at == self.order.len() {
-            if !self.read_more()? {
+    fn is_last(&mut self, running: Running) -> Result<bool, IndexError> {
+        while self.verified == self.order.len() {
+            if !self.read_more(running)? {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    fn read_more(&mut self) -> Result<bool, IndexError> {
-        let Running { query, segments, workers, .. } = self.running;
-        self.order.read_more(query, segments, workers)
+    fn read_more(&mut self, running: Running) -> Result<bool, IndexError> {
+        self.order.read_more(running.query, running.segments, running.workers)
     }
 
-    fn window(&mut self, start: usize) -> Result<Vec<Candidate>, IndexError> {
-        if self.running.mode.exhaustive {
-            return Ok(self.order.from(start).collect());
+    fn window(&mut self, running: Running) -> Result<Vec<Candidate>, IndexError> {
+        if running.mode.exhaustive {
+            return Ok(self.order.from(self.start).collect());
         }
-        let reads = self.running.query.reads_content();
-        let (limit, most) = match start {
-            0 => (self.running.mode.first_window, WINDOW_CANDIDATES),
-            _ => (self.running.mode.next_window, WINDOW_CANDIDATES.min(start)),
-        };
+        let reads = running.query.reads_content();
+        let (limit, most) = running.mode.window_size.after(self.start);
         let mut bytes = 0;
         let mut window = Vec::new();
         loop {
-            for candidate in self.order.from(start + window.len()) {
-                bytes += cost(self.running.segments, &candidate, reads);
+            for candidate in self.order.from(self.start + window.len()) {
+                bytes += cost(running.segments, &candidate, reads);
                 window.push(candidate);
                 if window.len() == most || bytes >= limit {
                     return Ok(window);
                 }
             }
-            if !self.read_more()? {
+            if !self.read_more(running)? {
                 return Ok(window);
             }
         }
     }
 
     /// Verifies candidates in parallel. Documents of one unit are neighbours, so that few threads read the same unit.
-    fn verify(&self, window: &[Candidate]) -> Result<Vec<Verified>, IndexError> {
+    fn verify(&self, running: Running, window: &[Candidate]) -> Result<Vec<Verified>, IndexError> {
         let mut by_place: Vec<(u32, u32, u32)> = window
             .iter()
             .map(|candidate| {
-                let segment = &self.running.segments[candidate.segment as usize];
+                let segment = &running.segments[candidate.segment as usize];
                 let first_piece = segment.blob_of(candidate.document).first_piece;
                 (candidate.segment, first_piece, candidate.document)
             })
             .collect();
         by_place.sort_unstable();
-        let returned = self.running.request.limits.ranges_per_document;
-        let parts: Vec<Result<Vec<Verified>, IndexError>> = self.running.workers.map(
+        let returned = running.request.limits.ranges_per_document;
+        let parts: Vec<Result<Vec<Verified>, IndexError>> = running.workers.map(
             by_place.chunks(BATCH).collect(),
             1,
-            || self.running.verifier(returned.max(RANKED_HITS)),
+            || running.verifier(returned.max(RANKED_HITS)),
             |verifier, batch| {
                 let mut found = Vec::new();
                 for (segment, _, document) in batch {
-                    match self.verify_one(verifier, *segment, *document) {
+                    match self.verify_one(running, verifier, *segment, *document) {
                         Ok(verified) => found.extend(verified),
                         Err(Interrupted::Budget) => break,
                         Err(Interrupted::Index(error)) => return Err(error),
@@ -275,29 +238,29 @@ impl<'a> Windows<'a> {
 
     fn verify_one(
         &self,
+        running: Running,
         verifier: &mut Verifier,
         segment: u32,
         document: u32,
     ) -> Result<Option<Verified>, Interrupted> {
         let Some(mut verified) = verifier.verify(segment, document)? else { return Ok(None) };
-        let has_room = self.held.has_room(self.running.request.limits.held_bytes);
-        match self.at_once {
-            Some(output) if has_room => {
-                if let Some(result) = self.running.results_of(verifier, &verified)?.pop() {
-                    let mut written = Vec::new();
-                    output.write(result, &mut written);
+        let has_room = self.held.has_room(running.request.limits.held_bytes);
+        match running.serializer {
+            Some(serializer) if self.writes_at_once && has_room => {
+                if let Some(result) = running.results_of(verifier, &verified)?.pop() {
+                    let written = serializer.bytes_of(result);
                     self.held.add(written.len());
                     verified.written = Some(written);
                 }
                 verified.hits = Vec::new();
             }
             // Any number of documents may be found before the page is known, so few matches are kept of each.
-            _ if self.running.mode.exhaustive => {
+            _ if running.mode.exhaustive => {
                 verified.hits.truncate(if has_room { KEPT_HITS } else { 0 });
                 verified.hits.shrink_to_fit();
                 self.held.add(size_of_val(&*verified.hits));
             }
-            _ => verifier.keep_texts(&verified, self.running.unit_cache),
+            _ => verifier.keep_texts(&verified, running.unit_cache),
         }
         Ok(Some(verified))
     }
@@ -315,7 +278,7 @@ pub(crate) fn order_of(
     let reads = query.reads_content();
     loop {
         let plain = Order::plain(segments);
-        let mut room = mode.first_window;
+        let mut room = mode.window_size.first_bytes;
         let fits = |candidate: Candidate| {
             room = room.saturating_sub(cost(segments, &candidate, reads));
             room > 0

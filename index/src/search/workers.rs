@@ -44,14 +44,14 @@ impl<'a> Workers<'a> {
         Self { pool, turns, caller, since, is_idle: AtomicBool::new(false) }
     }
 
-    /// Runs `work` when it is the search's turn. Work that waits for anything but processors does not belong in it.
-    pub(crate) fn run<R>(&self, work: impl FnOnce() -> R) -> R {
-        let _turn = self.turns.take(self.caller);
+    /// Waits for the search's turn, which lasts until the drop. The search must wait for nothing else during it.
+    pub(crate) fn turn(&self) -> Turn<'a> {
+        let turn = self.turns.take(self.caller);
         self.begin_turn();
-        work()
+        turn
     }
 
-    /// Calls `make` for all items and returns the values in their order. Call it within [`Workers::run`]. Each thread
+    /// Calls `make` for all items and returns the values in their order. Call it during the search's turn. Each thread
     /// takes at least `at_once` items at a time, and has its own `state`.
     pub(crate) fn map<T: Send, S, R: Send>(
         &self,
@@ -175,6 +175,13 @@ mod tests {
     use rayon::ThreadPoolBuilder;
 
     use super::*;
+
+    impl Workers<'_> {
+        fn run<R>(&self, work: impl FnOnce() -> R) -> R {
+            let _turn = self.turn();
+            work()
+        }
+    }
 
     /// Makes `count` items and returns them in the order of the results, each with the thread that made it.
     fn made(workers: &Workers, count: u64, each: Duration) -> Vec<(u64, ThreadId)> {

@@ -46,7 +46,7 @@ impl Scratch {
     /// # Errors
     /// When the query is invalid, or the index cannot be read.
     pub fn search(&self, request: &SearchRequest) -> Result<SearchResponse, SearchError> {
-        self.searcher.search(std::slice::from_ref(&self.shard), 1, request, None)
+        self.searcher.start(vec![Arc::clone(&self.shard)], 1, request, None).response()
     }
 }
 

@@ -15,7 +15,9 @@ use super::{Scratch, Shard, count};
 use crate::IndexError;
 use crate::document::RepositoryId;
 use crate::options::ShardOptions;
-use crate::search::{Output, SearchError, SearchRequest, SearchResponse, Searcher};
+use crate::search::{
+    Output, Search, SearchError, SearchRequest, SearchResponse, Searcher, WriteResult,
+};
 
 const LOCK_FILE: &str = "lock";
 const TEMPORARY_FOLDER: &str = "temporary";
@@ -225,23 +227,27 @@ impl ShardSet {
     /// # Errors
     /// When the query or cursor is invalid, or no shard could be read.
     pub fn search(&self, request: &SearchRequest) -> Result<SearchResponse, SearchError> {
-        self.searcher.search(&self.shards(), self.count, request, None)
+        self.searcher.start(self.shards(), self.count, request, None).response()
     }
 
-    /// Like [`Self::search`], but sends the results to `output` as they are found; the response has everything else. If
-    /// a page is larger than [`Limits::held_bytes`], only a part of it is in memory at a time. [`Output::send`] runs on
-    /// the calling thread.
+    /// Like [`Self::search`], but the caller pulls the results, which `write` has serialized. If a page is larger than
+    /// [`Limits::held_bytes`], only a part of it is in memory at a time.
+    ///
+    /// [`Limits::held_bytes`]: crate::search::Limits::held_bytes
+    pub fn start<'a>(&'a self, request: &SearchRequest, write: WriteResult<'a>) -> Search<'a> {
+        self.searcher.start(self.shards(), self.count, request, Some(write))
+    }
+
+    /// Like [`Self::start`], but pushes the results to `output`; the response has everything else.
     ///
     /// # Errors
     /// As [`Self::search`], possibly after some results were sent.
-    ///
-    /// [`Limits::held_bytes`]: crate::search::Limits::held_bytes
     pub fn search_into(
         &self,
         request: &SearchRequest,
         output: &dyn Output,
     ) -> Result<SearchResponse, SearchError> {
-        self.searcher.search(&self.shards(), self.count, request, Some(output))
+        self.start(request, &|found, into| output.write(found, into)).send_to(output)
     }
 }
 

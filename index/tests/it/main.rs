@@ -24,6 +24,7 @@ mod naive;
 mod notebooks;
 mod oracle;
 mod own_contents;
+mod pulled;
 mod query_compatibility;
 mod query_parse;
 mod query_rows_habits;

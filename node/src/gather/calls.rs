@@ -7,7 +7,7 @@ use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use aeterna_index::query::ErrorCode;
-use aeterna_index::search::{Output, SearchError, history_kind, is_cursor_of};
+use aeterna_index::search::{SearchError, history_kind, is_cursor_of};
 use tokio::time::timeout;
 
 use super::part::MessageStream;
@@ -120,11 +120,7 @@ impl Gathering<'_> {
     }
 
     /// Waits for the next message of a node, and handles it.
-    pub(super) fn receive(
-        &mut self,
-        source: usize,
-        output: Option<&dyn Output>,
-    ) -> Result<(), GatherError> {
+    pub(super) fn receive(&mut self, source: usize) -> Result<(), GatherError> {
         let call = &mut self.calls[source];
         let Some(parts) = &mut call.parts else { return Ok(()) };
         let next = match parts.parts.try_recv() {
@@ -141,24 +137,19 @@ impl Gathering<'_> {
         }
         let broke_off = || Message::Failed(PartFailure::Broken("it broke off".to_owned()));
         match next {
-            Next::Own(part) => self.handle(source, part.unwrap_or_else(broke_off), output),
+            Next::Own(part) => self.handle(source, part.unwrap_or_else(broke_off)),
             Next::Hedge(number, part) => {
-                self.handle_hedged(source, number, part.unwrap_or_else(broke_off), output)
+                self.handle_hedged(source, number, part.unwrap_or_else(broke_off))
             }
             Next::Late if Instant::now() < self.until => {
                 self.hedge(source);
                 Ok(())
             }
-            Next::Late => self.handle(source, Message::Failed(PartFailure::Silent), output),
+            Next::Late => self.handle(source, Message::Failed(PartFailure::Silent)),
         }
     }
 
-    fn handle(
-        &mut self,
-        source: usize,
-        part: Message,
-        output: Option<&dyn Output>,
-    ) -> Result<(), GatherError> {
+    fn handle(&mut self, source: usize, part: Message) -> Result<(), GatherError> {
         if matches!(part, Message::Ranked(_) | Message::Paused(_) | Message::End(_)) {
             self.calls[source].slow_at = None;
             self.cancel_hedges(source, "lost");
@@ -166,24 +157,21 @@ impl Gathering<'_> {
         match part {
             _ if self.lacks_history(&part) => {
                 let why = "it runs an earlier release, which cannot search the history".to_owned();
-                return self.failed(source, PartFailure::Broken(why), output);
+                return self.failed(source, PartFailure::Broken(why));
             }
             Message::Begin(begin) => return self.handle_begin(source, begin),
             Message::InParts(found) => self.gather.in_parts(source, found),
             Message::Ranked(ranked) => self.gather.push(source, ranked),
             Message::Progress(None) => {}
             Message::Progress(Some(progress)) => {
-                let together = self.gather.progress(source, progress);
-                if let Some(output) = output {
-                    output.progress(together);
-                }
+                self.progress = Some(self.gather.progress(source, progress));
             }
             Message::Paused(so_far) => self.gather.pause(source, *so_far),
             Message::End(ending) => {
                 self.gather.end(source, *ending);
                 self.answered(source);
             }
-            Message::Failed(failed) => return self.failed(source, failed, output),
+            Message::Failed(failed) => return self.failed(source, failed),
         }
         Ok(())
     }
@@ -237,12 +225,7 @@ impl Gathering<'_> {
         Ok(())
     }
 
-    fn failed(
-        &mut self,
-        source: usize,
-        failed: PartFailure,
-        output: Option<&dyn Output>,
-    ) -> Result<(), GatherError> {
+    fn failed(&mut self, source: usize, failed: PartFailure) -> Result<(), GatherError> {
         self.calls[source].parts = None;
         self.cluster.metrics().part(failed.outcome());
         let assignment = &self.plan.assignments[source];
@@ -259,7 +242,7 @@ impl Gathering<'_> {
             self.cluster.busy().pause(&node, again_after);
         }
         if !self.calls[source].hedges.is_empty() {
-            return self.take_over(source, output);
+            return self.take_over(source);
         }
         let shards: Vec<u32> = self.plan.assignments[source].shards.keys().copied().collect();
         let left = self.reassign(source, &shards, 0);
@@ -375,7 +358,6 @@ impl Gathering<'_> {
         source: usize,
         number: usize,
         part: Message,
-        output: Option<&dyn Output>,
     ) -> Result<(), GatherError> {
         let call = &mut self.calls[source];
         let hedge = &mut call.hedges[number];
@@ -394,14 +376,14 @@ impl Gathering<'_> {
         match call.hedges.iter().all(|hedge| hedge.has_responded) {
             true => {
                 self.cluster.metrics().part("left");
-                self.take_over(source, output)
+                self.take_over(source)
             }
             false => Ok(()),
         }
     }
 
     /// Continues with the results of a node's hedged calls instead of the node's own results.
-    fn take_over(&mut self, source: usize, output: Option<&dyn Output>) -> Result<(), GatherError> {
+    fn take_over(&mut self, source: usize) -> Result<(), GatherError> {
         let hedges = std::mem::take(&mut self.calls[source].hedges);
         self.cluster.metrics().hedged("won");
         self.calls[source].parts = None;
@@ -411,7 +393,7 @@ impl Gathering<'_> {
             let source = self.add(assignment);
             self.calls.push(Call { parts: Some(parts), slow_at: None, hedges: Vec::new() });
             for part in received {
-                self.handle(source, part, output)?;
+                self.handle(source, part)?;
             }
         }
         Ok(())

@@ -20,9 +20,8 @@ use std::time::{Duration, Instant};
 use aeterna_access::Caller;
 use aeterna_cluster::name::NodeName;
 use aeterna_index::search::{
-    Cancel, Ending, Gather, Held, Output, Progress, Ranked, SearchError, SearchRequest,
-    SearchResponse, SkipReason, Skipped, Step, cursor_at, history_kind, names_past_revision,
-    page_of,
+    Cancel, Ending, Gather, Held, Progress, Ranked, SearchError, SearchRequest, SearchResponse,
+    SkipReason, Skipped, Step, cursor_at, history_kind, names_past_revision, page_of,
 };
 use tokio::runtime::Handle;
 
@@ -37,8 +36,9 @@ use crate::access::Access;
 use crate::api::result::unite_results;
 use crate::cluster::Cluster;
 use crate::first_pages::FirstPages;
+use crate::sink::Sink;
 
-/// Maximum number of results in a batch that is sent to the output.
+/// Maximum number of results in a batch that is sent to the sink.
 const BATCH: usize = 64;
 /// Maximum size of such a batch; a single result may be larger.
 const BATCH_BYTES: usize = 256 << 10;
@@ -108,7 +108,7 @@ impl PartFailure {
     }
 }
 
-/// Searches the whole cluster, and sends the results to the output. Blocks.
+/// Searches the whole cluster, and sends the results to the sink. Blocks.
 ///
 /// # Errors
 ///
@@ -117,7 +117,7 @@ pub fn search(
     (cluster, access, pages): (&Arc<Cluster>, &Arc<Access>, &Arc<FirstPages>),
     caller: &Caller,
     request: &SearchRequest,
-    output: &dyn Output,
+    sink: &mut dyn Sink,
 ) -> Result<SearchResponse, GatherError> {
     let started = Instant::now();
     let runtime = Handle::current();
@@ -143,6 +143,7 @@ pub fn search(
         page,
         calls: Vec::new(),
         away: Vec::new(),
+        progress: None,
         // History searches are not hedged: copies of shards have no history, so their answers
         // would be incomplete.
         slow_after: cluster.hedging().bound().filter(|_| {
@@ -154,7 +155,7 @@ pub fn search(
     gathering.gather.pass_over(gathering.plan.repeats.clone());
     gathering.gather.pass_over_united(gathering.plan.united);
     gathering.start();
-    gathering.deliver(output)?;
+    gathering.deliver(sink)?;
     gathering.wait_for_ends()?;
     if request.cancel.is_cancelled() {
         return Err(SearchError::Cancelled.into());
@@ -169,7 +170,7 @@ pub fn search(
     if request.require_complete && !response.complete {
         return Err(SearchError::Incomplete(response.skipped).into());
     }
-    if !held_back.is_empty() && output.send(held_back).is_break() {
+    if !held_back.is_empty() && sink.send(held_back).is_break() {
         return Err(SearchError::Cancelled.into());
     }
     plan.united = gathered.united;
@@ -206,6 +207,8 @@ struct Gathering<'a> {
     calls: Vec<Call>,
     /// Shards that no queried node serves.
     away: Vec<UnservedShard>,
+    /// Progress of all nodes, until the sink has received it.
+    progress: Option<Progress>,
     /// How long a node may take for its first results before it counts as slow.
     slow_after: Option<Duration>,
     /// With `require_complete`, results are held back here until the response is known to be
@@ -223,7 +226,7 @@ impl Gathering<'_> {
     }
 
     /// Sends results in rank order until the page is full or none is left.
-    fn deliver(&mut self, output: &dyn Output) -> Result<(), GatherError> {
+    fn deliver(&mut self, sink: &mut dyn Sink) -> Result<(), GatherError> {
         let mut batch: Vec<Ranked> = Vec::new();
         let mut bytes = 0;
         loop {
@@ -241,23 +244,26 @@ impl Gathering<'_> {
                     continue;
                 }
                 Step::Wait(source) => {
-                    self.receive(source, Some(output))?;
+                    self.receive(source)?;
+                    if let Some(progress) = self.progress.take() {
+                        sink.progress(progress);
+                    }
                     continue;
                 }
                 Step::Done => {
-                    return Ok(_ = self.send(&mut batch, output));
+                    return Ok(_ = self.send(&mut batch, sink));
                 }
             }
             if batch.len() >= BATCH || bytes >= BATCH_BYTES {
                 bytes = 0;
-                if self.send(&mut batch, output).is_break() {
+                if self.send(&mut batch, sink).is_break() {
                     return Ok(());
                 }
             }
         }
     }
 
-    fn send(&mut self, batch: &mut Vec<Ranked>, output: &dyn Output) -> ControlFlow<()> {
+    fn send(&mut self, batch: &mut Vec<Ranked>, sink: &mut dyn Sink) -> ControlFlow<()> {
         if batch.is_empty() {
             return ControlFlow::Continue(());
         }
@@ -275,7 +281,7 @@ impl Gathering<'_> {
         let mut all = std::mem::take(&mut self.held_back);
         all.append(&mut batch);
         let before = Instant::now();
-        let sent = output.send(all);
+        let sent = sink.send(all);
         if sent.is_break() {
             self.request.cancel.cancel();
         }
@@ -293,7 +299,7 @@ impl Gathering<'_> {
                 if self.gather.end_paused(source) {
                     self.answered(source);
                 } else {
-                    self.receive(source, None)?;
+                    self.receive(source)?;
                 }
             }
             source += 1;

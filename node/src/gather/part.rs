@@ -1,6 +1,7 @@
 //! This node's own part of a search: the engine's results, sent through a bounded channel.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,10 +9,8 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
 use aeterna_index::search::{
-    Cancel, Ending, Match, Output, Progress, Ranked, SearchError, SearchRequest, SearchResponse,
-    Skipped, about,
+    Cancel, Ending, Ranked, SearchError, SearchEvent, SearchRequest, SearchResponse, Skipped, about,
 };
-use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
@@ -19,10 +18,9 @@ use tokio::time::timeout;
 use super::shards::{LocalShards, UnservedShard, searchable_shards};
 use super::{Begin, Message, PartFailure};
 use crate::access::Access;
-use crate::api::result::write_result;
 use crate::cluster::Cluster;
 use crate::cluster::metrics::PartRunning;
-use crate::first_pages::FirstPages;
+use crate::first_pages::{FirstPages, LocalSearch, Reader};
 use crate::slots::Slot;
 use crate::telemetry::request::ACCESS_LOG;
 use crate::telemetry::traces;
@@ -126,28 +124,27 @@ pub fn start(
         request.shards = Some(serving);
         request.visible = visible;
         request.unindexed = manager.unindexed();
-        let output = PartOutput {
-            begin: Begin { map_version: map.version(), away, pinned: String::new() },
-            more: Mutex::new(wanted_more),
-            held: Mutex::default(),
-            progress: Mutex::new(started),
-            responded: response_flag,
-            shards: wanted.len(),
+        let is_refused = request.require_complete && !skipped.is_empty();
+        let mut outbox = Outbox {
             sender,
             slot,
+            begin: Begin { map_version: map.version(), away, pinned: String::new() },
+            responded: response_flag,
+            more: wanted_more,
             skipped,
-            started: Mutex::new(started),
-            is_logged: AtomicBool::new(false),
+            held: Vec::new(),
+            reported: started,
+            started: Some(started),
+            shards: wanted.len(),
         };
-        let refused = request.require_complete && !output.skipped.is_empty();
-        let answer = match refused {
-            true => Err(SearchError::Incomplete(output.skipped.clone())),
-            false => pages.search(&request, &output),
+        let answer = match is_refused {
+            true => Err(SearchError::Incomplete(outbox.skipped.clone())),
+            false => outbox.run(LocalSearch::start(&pages, &request, Reader::Merger)),
         };
-        output.end(match answer {
+        outbox.end(match answer {
             Ok(response) => {
                 traces::searched(response.steps.iter().map(|step| (step.step, step.elapsed)));
-                Message::End(Box::new(output.ending(response)))
+                Message::End(outbox.ending(response))
             }
             Err(SearchError::Index(error)) => {
                 tracing::error!(%error, "a search failed");
@@ -161,125 +158,109 @@ pub fn start(
     MessageStream { parts, responded, more, _guard: guard }
 }
 
-/// Sends the engine's results to a channel. Results that arrive in quick succession are sent
-/// together, so that the receiver wakes only once.
-struct PartOutput {
+/// Sends the events of a search to a channel. Messages that follow each other quickly are sent together, so that the
+/// receiver wakes only once.
+struct Outbox {
     sender: mpsc::Sender<Message>,
     /// The slot of another node's search; `None` for this node's own searches.
     slot: Option<Slot>,
     begin: Begin,
     responded: Arc<AtomicBool>,
-    more: Mutex<mpsc::Receiver<()>>,
+    more: mpsc::Receiver<()>,
     /// Warnings about this node's copies of shards.
     skipped: Vec<Skipped>,
-    held: Mutex<Vec<Message>>,
+    held: Vec<Message>,
     /// Time of the last progress message.
-    progress: Mutex<Instant>,
-    /// Time at which the search started or was last resumed.
-    started: Mutex<Instant>,
+    reported: Instant,
+    /// Start of the work that is not logged yet.
+    started: Option<Instant>,
     shards: usize,
-    /// Whether the work done so far has been logged.
-    is_logged: AtomicBool,
 }
 
-impl Output for PartOutput {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        write_result(&found, into);
+impl Outbox {
+    /// Passes on the events of a search, and resumes it as often as the receiver asks.
+    fn run(&mut self, mut search: LocalSearch) -> Result<SearchResponse, SearchError> {
+        loop {
+            for event in &mut search {
+                if self.pass_on(event?).is_break() {
+                    return Err(SearchError::Cancelled);
+                }
+            }
+            let response = search.response()?;
+            if !search.can_resume() {
+                return Ok(response);
+            }
+            self.end(Message::Paused(self.ending(response.clone())));
+            // The channel closes when the receiver has enough results, or has gone.
+            if wait(self.slot.as_ref(), self.more.recv()).is_none() {
+                return Ok(response);
+            }
+            self.started = Some(Instant::now());
+            search.resume();
+        }
     }
 
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+    /// Returns `Break` if the receiver has gone.
+    fn pass_on(&mut self, event: SearchEvent) -> ControlFlow<()> {
+        match event {
+            SearchEvent::Pinned { cursor, closed } => {
+                let mut begin = Begin { pinned: cursor, ..self.begin.clone() };
+                // These shards moved to another node just before the search.
+                let moved = |shard| UnservedShard { shard, elsewhere: true };
+                begin.away.extend(closed.into_iter().map(moved));
+                let is_urgent = !begin.away.is_empty();
+                self.held.push(Message::Begin(begin));
+                if is_urgent {
+                    self.flush()?;
+                }
+            }
+            SearchEvent::InParts(found) => self.held.push(Message::InParts(found)),
+            SearchEvent::Results(ranked) => self.pass_on_results(ranked)?,
+            SearchEvent::Progress(progress) if self.reported.elapsed() >= PROGRESS_EVERY => {
+                self.reported = Instant::now();
+                self.flush()?;
+                // If the channel is full, a later progress message replaces this one.
+                let _ = self.sender.try_send(Message::Progress(Some(progress)));
+            }
+            SearchEvent::Progress(_) => {}
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pass_on_results(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         let mut batch = Vec::new();
         let mut bytes = 0;
         for one in ranked {
             bytes += one.results.iter().map(Vec::len).sum::<usize>();
             batch.push(one);
             if bytes >= PART_BYTES {
-                self.hold(Message::Ranked(std::mem::take(&mut batch)));
+                self.held.push(Message::Ranked(mem::take(&mut batch)));
                 self.flush()?;
                 bytes = 0;
             }
         }
         if !batch.is_empty() {
-            self.hold(Message::Ranked(batch));
+            self.held.push(Message::Ranked(batch));
         }
         ControlFlow::Continue(())
     }
 
-    fn pinned(&self, cursor: &str, closed: &[u32]) -> bool {
-        let mut begin = Begin { pinned: cursor.to_owned(), ..self.begin.clone() };
-        // These shards moved to another node just before the search.
-        begin
-            .away
-            .extend(closed.iter().map(|shard| UnservedShard { shard: *shard, elsewhere: true }));
-        let is_urgent = !begin.away.is_empty();
-        self.hold(Message::Begin(begin));
-        if is_urgent {
-            // The receiver may have gone.
-            let _ = self.flush();
-        }
-        true
-    }
-
-    fn in_parts(&self, found: Vec<Ranked>) -> bool {
-        self.hold(Message::InParts(found));
-        true
-    }
-
-    fn pause(&self, so_far: &SearchResponse) -> ControlFlow<()> {
-        self.end(Message::Paused(Box::new(self.ending(so_far.clone()))));
-        match self.wait(self.more.lock().recv()) {
-            Some(()) => {
-                *self.started.lock() = Instant::now();
-                self.is_logged.store(false, Ordering::Relaxed);
-                ControlFlow::Continue(())
-            }
-            // The receiver has enough results, or has gone.
-            None => ControlFlow::Break(()),
-        }
-    }
-
-    fn progress(&self, progress: Progress) {
-        let mut last = self.progress.lock();
-        if last.elapsed() >= PROGRESS_EVERY {
-            *last = Instant::now();
-            // Failures are ignored: the receiver may have gone, and if the channel is full, another
-            // progress message follows.
-            let _ = self.flush();
-            let _ = self.sender.try_send(Message::Progress(Some(progress)));
-        }
-    }
-}
-
-impl PartOutput {
-    fn ending(&self, response: SearchResponse) -> Ending {
+    fn ending(&self, response: SearchResponse) -> Box<Ending> {
         let mut ending = Ending::from(response);
         ending.summary.complete &= self.skipped.is_empty();
         ending.summary.skipped.extend(self.skipped.iter().cloned());
-        ending
+        Box::new(ending)
     }
 
-    fn hold(&self, part: Message) {
-        self.held.lock().push(part);
-    }
-
-    /// Waits for the receiver. During a long wait, the search slot is released for other searches.
-    fn wait<T>(&self, merging: impl Future<Output = T>) -> T {
-        let runtime = Handle::current();
-        match &self.slot {
-            Some(slot) => slot.wait(&runtime, merging),
-            None => runtime.block_on(merging),
-        }
-    }
-
-    fn flush(&self) -> ControlFlow<()> {
-        for part in std::mem::take(&mut *self.held.lock()) {
+    fn flush(&mut self) -> ControlFlow<()> {
+        for part in mem::take(&mut self.held) {
             if matches!(
                 part,
                 Message::Ranked(_) | Message::Paused(_) | Message::End(_) | Message::Failed(_)
             ) {
                 self.responded.store(true, Ordering::Release);
             }
-            if self.wait(self.sender.send(part)).is_err() {
+            if wait(self.slot.as_ref(), self.sender.send(part)).is_err() {
                 return ControlFlow::Break(());
             }
         }
@@ -287,15 +268,22 @@ impl PartOutput {
     }
 
     /// Sends the last message, or the last one before a pause.
-    fn end(&self, part: Message) {
-        // Skip the log line if the search ends without being resumed: its work was logged at the pause.
-        if !self.is_logged.swap(true, Ordering::Relaxed) {
-            let elapsed = self.started.lock().elapsed();
-            let (duration_ms, shards) = (elapsed.as_secs_f64() * 1e3, self.shards);
+    fn end(&mut self, part: Message) {
+        if let Some(started) = self.started.take() {
+            let (duration_ms, shards) = (started.elapsed().as_secs_f64() * 1e3, self.shards);
             tracing::info!(target: ACCESS_LOG, duration_ms, shards, "searched a part");
         }
-        self.hold(part);
+        self.held.push(part);
         // The receiver may have gone.
         let _ = self.flush();
+    }
+}
+
+/// Waits for the receiver. During a long wait, the slot is released for other searches.
+fn wait<T>(slot: Option<&Slot>, receiver: impl Future<Output = T>) -> T {
+    let runtime = Handle::current();
+    match slot {
+        Some(slot) => slot.wait(&runtime, receiver),
+        None => runtime.block_on(receiver),
     }
 }

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
-use aeterna_index::query::{About, Condition, ConditionOn, Meant};
-use aeterna_index::search::{SearchRequest, SearchResponse, SkipReason, about, conditions, meant};
+use aeterna_index::query::{About, Condition, ConditionOn, Interpretations};
+use aeterna_index::search::{
+    SearchRequest, SearchResponse, SkipReason, about, conditions, interpretations,
+};
 
 use super::AppState;
 use super::answer::Collected;
@@ -74,14 +76,14 @@ impl Advisor<'_> {
         request.limits.deadline = left;
         // Ignore `count:`, as all of these results are held in memory.
         request.limits.documents = page_size;
-        let found = Collected::default();
-        let response = of_one_kind(self.state, self.caller, &request, &found).ok()?;
+        let mut found = Collected::default();
+        let response = of_one_kind(self.state, self.caller, &request, &mut found).ok()?;
         Some((found.take(), response))
     }
 
     /// Adds the results of the first corrected query that has any.
     fn correct(&self, answer: &mut SearchAnswer) {
-        let Meant { alerts, queries } = meant(&self.request.query);
+        let Interpretations { alerts, queries } = interpretations(&self.request.query);
         let alerts = alerts.into_iter().map(aeterna_index::search::Alert::from);
         answer.alerts.extend(alerts.map(Alert::from));
         for query in queries {

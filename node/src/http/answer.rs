@@ -2,13 +2,12 @@
 
 use std::ops::ControlFlow;
 
-use aeterna_index::search::{Match, Output, Ranked};
-use parking_lot::Mutex;
+use aeterna_index::search::Ranked;
 
 use super::body::Writer;
 use crate::api::json;
-use crate::api::result::write_result;
 use crate::api::search::{SearchAnswer, SearchResult};
+use crate::sink::Sink;
 
 /// The start of every serialised [`SearchAnswer`].
 const START: &[u8] = b"{\"results\":[";
@@ -17,72 +16,59 @@ const START: &[u8] = b"{\"results\":[";
 const END_BYTES: usize = 1_024;
 
 /// Streams the JSON of a [`SearchAnswer`].
-pub struct Answer(Mutex<ResultWriter>);
-
-struct ResultWriter {
+pub struct Answer {
     writer: Writer,
     results: u64,
 }
 
 impl Answer {
     pub fn new(writer: Writer) -> Self {
-        Self(Mutex::new(ResultWriter { writer, results: 0 }))
+        Self { writer, results: 0 }
     }
 
     /// Finishes the JSON with the fields that follow `results`.
     pub fn end(self, rest: SearchAnswer) {
         debug_assert!(rest.results.is_empty());
         let rest = json(&rest);
-        let ResultWriter { mut writer, results } = self.0.into_inner();
+        let Self { mut writer, results } = self;
         let from = if results == 0 { 0 } else { START.len() };
         // Errors are ignored, as they only mean that the client has disconnected.
         let _ = writer.write(&rest[from..]).is_continue() && writer.flush().is_continue();
     }
 }
 
-impl Output for Answer {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        write_result(&found, into);
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let written: Vec<Vec<u8>> = ranked.into_iter().flat_map(|one| one.results).collect();
-        let mut parts = self.0.lock();
-        parts
-            .writer
-            .expect(written.iter().map(|result| result.len() + 1).sum::<usize>() + END_BYTES);
-        for result in written {
-            let before = if parts.results == 0 { START } else { b"," };
-            parts.writer.write(before)?;
-            parts.writer.write(&result)?;
-            parts.results += 1;
+impl Sink for Answer {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        let written = || ranked.iter().flat_map(|one| &one.results);
+        self.writer.expect(written().map(|result| result.len() + 1).sum::<usize>() + END_BYTES);
+        for result in written() {
+            let before = if self.results == 0 { START } else { b"," };
+            self.writer.write(before)?;
+            self.writer.write(result)?;
+            self.results += 1;
         }
         ControlFlow::Continue(())
     }
 }
 
+/// Parses results and keeps them.
 #[derive(Debug, Default)]
-pub struct Collected(Mutex<Vec<SearchResult>>);
+pub struct Collected(Vec<SearchResult>);
 
 impl Collected {
     pub fn take(self) -> Vec<SearchResult> {
-        self.0.into_inner()
+        self.0
     }
 }
 
-impl Output for Collected {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        write_result(&found, into);
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let mut all = self.0.lock();
-        all.extend(read_results(&ranked));
+impl Sink for Collected {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        self.0.extend(read_results(&ranked));
         ControlFlow::Continue(())
     }
 }
 
-/// Parses results that [`write_result`] wrote.
+/// Parses results that [`write_result`](crate::api::result::write_result) wrote.
 pub fn read_results(ranked: &[Ranked]) -> impl Iterator<Item = SearchResult> {
     let written = ranked.iter().flat_map(|one| &one.results);
     written.filter_map(|written| match serde_json::from_slice(written) {

@@ -4,25 +4,24 @@
 //! Scores of different kinds are not comparable. So the best result of each kind comes first, then
 //! the second best, and so on. When a kind has no more results, the others fill its positions.
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
 use aeterna_index::query::About;
 use aeterna_index::search::{
-    Counts, EachKind, Ending, FACET_VALUES, FacetValue, Gather, Match, Output, Place, Ranked,
-    SearchError, SearchRequest, SearchResponse, of_each_kind, page_of,
+    Counts, EachKind, Ending, FACET_VALUES, FacetValue, Gather, Place, Ranked, SearchError,
+    SearchRequest, SearchResponse, of_each_kind, page_of,
 };
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::AppState;
 use super::problem::Problem;
 use super::search::of_one_kind;
+use crate::sink::Sink;
 
 /// Prefix that distinguishes `type:any` cursors from other cursors.
 const START: &str = "a1.";
@@ -46,23 +45,6 @@ enum Position {
     First,
     After(String),
     End,
-}
-
-/// Buffers one kind's results, already serialised for the final output.
-struct Buffer<'a> {
-    output: &'a dyn Output,
-    ranked: Mutex<Vec<Ranked>>,
-}
-
-impl Output for Buffer<'_> {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        self.output.write(found, into);
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        self.ranked.lock().extend(ranked);
-        ControlFlow::Continue(())
-    }
 }
 
 impl Cursor {
@@ -89,7 +71,7 @@ pub fn search(
     state: &Arc<AppState>,
     caller: &Caller,
     request: &SearchRequest,
-    output: &dyn Output,
+    sink: &mut dyn Sink,
 ) -> Result<SearchResponse, Problem> {
     let started = Instant::now();
     let EachKind { queries, alerts } = of_each_kind(&request.query)?;
@@ -118,7 +100,7 @@ pub fn search(
                 continue;
             }
             let left = request.limits.deadline.saturating_sub(started.elapsed());
-            let (number, response) = kind.search(state, caller, (request, left), output, *share)?;
+            let (number, response) = kind.search(state, caller, (request, left), *share)?;
             taken += number;
             if is_first {
                 let count = response.counts.documents.value;
@@ -146,7 +128,7 @@ pub fn search(
     let (results, turn) = interleave(kinds, turn);
     response.next =
         has_more.then(|| Cursor { query, kinds: nexts, turn, counts: response.counts }.encode());
-    if output.send(results).is_break() {
+    if sink.send(results).is_break() {
         return Err(SearchError::Cancelled.into());
     }
     Ok(response)
@@ -159,7 +141,6 @@ impl KindSearch {
         state: &Arc<AppState>,
         caller: &Caller,
         (request, deadline): (&SearchRequest, Duration),
-        output: &dyn Output,
         number: usize,
     ) -> Result<(usize, SearchResponse), Problem> {
         let mut request = SearchRequest {
@@ -175,9 +156,8 @@ impl KindSearch {
         };
         request.limits.deadline = deadline;
         request.limits.documents = number.max(1);
-        let buffer = Buffer { output, ranked: Mutex::default() };
-        let response = of_one_kind(state, caller, &request, &buffer)?;
-        let found = buffer.ranked.into_inner();
+        let mut found: Vec<Ranked> = Vec::new();
+        let response = of_one_kind(state, caller, &request, &mut found)?;
         if number == 0 {
             if found.is_empty() {
                 self.next = Position::End;

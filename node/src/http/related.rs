@@ -11,9 +11,8 @@ use std::time::{Duration, Instant};
 use aeterna_access::Caller;
 use aeterna_index::RepositoryId;
 use aeterna_index::query::ErrorCode;
-use aeterna_index::search::{Intent, Match, Output, Progress, Ranked, SearchRequest, page_of};
+use aeterna_index::search::{Intent, Progress, Ranked, SearchRequest, page_of};
 use axum::http::StatusCode;
-use parking_lot::Mutex;
 use serde::Deserialize;
 use uuid::Uuid;
 
@@ -24,6 +23,7 @@ use super::problem::Problem;
 use super::search::{of_one_kind, search};
 use crate::api::question::{QUESTION_PREFIX, RELATED_FAILED, RELATED_INCOMPLETE, SearchMode};
 use crate::api::search::{Alert, Count, Relation, SearchAnswer, SearchResult, Skipped, Span};
+use crate::sink::Sink;
 
 /// Plain words that match this many files get no related results.
 const ENOUGH_FILES: usize = 5;
@@ -32,20 +32,20 @@ const MAX_RELATED: usize = 10;
 /// Time limit for the search that adds related results to exact matches. The request's deadline also applies.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
 
-/// Runs a search, and sends its matches to the output. Returns the remaining fields of the answer, with advice and
+/// Runs a search, and sends its matches to the sink. Returns the remaining fields of the answer, with advice and
 /// related results. Metrics and usage statistics count all of this as one search.
 pub fn answer(
     state: &Arc<AppState>,
     caller: &Caller,
     request: &SearchRequest,
     mode: SearchMode,
-    output: &dyn Output,
+    sink: &mut dyn Sink,
 ) -> Result<SearchAnswer, Problem> {
     let search = Search { state, caller, request, started: Instant::now() };
     match mode.intent(&request.query) {
         Intent::Question => search.question(mode),
-        Intent::Either if request.cursor.is_none() => search.exact_then_related(output),
-        Intent::Either | Intent::Exact => search.exact(output).map_err(|problem| {
+        Intent::Either if request.cursor.is_none() => search.exact_then_related(sink),
+        Intent::Either | Intent::Exact => search.exact(sink).map_err(|problem| {
             match is_sentence_with_colon(request, mode, &problem) {
                 true => search.with_related(problem),
                 false => problem,
@@ -62,8 +62,8 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    fn exact(&self, output: &dyn Output) -> Result<SearchAnswer, Problem> {
-        let response = search(self.state, self.caller, self.request, output)?;
+    fn exact(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
+        let response = search(self.state, self.caller, self.request, sink)?;
         let mut answer = SearchAnswer::new(response, self.shards());
         advise(self.state, self.caller, self.request, &mut answer);
         Ok(answer)
@@ -76,13 +76,14 @@ impl Search<'_> {
         // The page is held in memory, so `count:` must not make it larger than other pages.
         let largest = usize::try_from(self.state.config.max_page_size).unwrap_or(usize::MAX);
         request.limits.documents = request.limits.documents.min(largest);
-        let found = Collected::default();
-        let response = search(self.state, self.caller, &request, &found).map_err(|problem| {
-            let mut problem = explain_older_node(&request, problem);
-            let body = problem.body_mut();
-            remove_prefix(prefix, &mut body.position, &mut body.rewrite);
-            problem
-        })?;
+        let mut found = Collected::default();
+        let response =
+            search(self.state, self.caller, &request, &mut found).map_err(|problem| {
+                let mut problem = explain_older_node(&request, problem);
+                let body = problem.body_mut();
+                remove_prefix(prefix, &mut body.position, &mut body.rewrite);
+                problem
+            })?;
         let mut answer = SearchAnswer::new(response, self.shards());
         for alert in &mut answer.alerts {
             remove_prefix(prefix, &mut alert.position, &mut alert.rewrite);
@@ -96,13 +97,13 @@ impl Search<'_> {
         Ok(answer)
     }
 
-    fn exact_then_related(&self, output: &dyn Output) -> Result<SearchAnswer, Problem> {
-        let observer = FewFiles { output, files: Mutex::new(Some(Vec::new())) };
-        let mut answer = match self.exact(&observer) {
+    fn exact_then_related(&self, sink: &mut dyn Sink) -> Result<SearchAnswer, Problem> {
+        let mut observer = FewFiles { sink, files: Some(Vec::new()) };
+        let mut answer = match self.exact(&mut observer) {
             Ok(answer) => answer,
             Err(problem) => return Err(self.with_related(problem)),
         };
-        let few = observer.files.into_inner().filter(|_| answer.next_cursor.is_none());
+        let few = observer.files.filter(|_| answer.next_cursor.is_none());
         let Some(matched) = few else { return Ok(answer) };
         let started = Instant::now();
         match self.related(&matched) {
@@ -155,8 +156,8 @@ impl Search<'_> {
             return Err("the exact search used all the time; raise `timeout:`".to_owned());
         }
         request.limits.deadline = left.min(TIME_LIMIT);
-        let found = Collected::default();
-        let response = of_one_kind(self.state, self.caller, &request, &found)
+        let mut found = Collected::default();
+        let response = of_one_kind(self.state, self.caller, &request, &mut found)
             .map_err(|problem| explain_older_node(&request, problem).detail().to_owned())?;
         let mut related = found.take();
         related.retain(|result| !matched.iter().any(|file| file.is(result)));
@@ -248,20 +249,15 @@ impl FileKey {
 
 /// Forwards matches, and remembers their files while there are fewer than [`ENOUGH_FILES`].
 struct FewFiles<'a> {
-    output: &'a dyn Output,
+    sink: &'a mut dyn Sink,
     /// `None` once [`ENOUGH_FILES`] files have matched.
-    files: Mutex<Option<Vec<FileKey>>>,
+    files: Option<Vec<FileKey>>,
 }
 
-impl Output for FewFiles<'_> {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        self.output.write(found, into);
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let mut few = self.files.lock();
-        few.take_if(|files| files.len() + ranked.len() >= ENOUGH_FILES);
-        if let Some(files) = few.as_mut() {
+impl Sink for FewFiles<'_> {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        self.files.take_if(|files| files.len() + ranked.len() >= ENOUGH_FILES);
+        if let Some(files) = &mut self.files {
             for result in ranked.iter().filter_map(|one| one.results.first()) {
                 match serde_json::from_slice(result) {
                     Ok(file) => files.push(file),
@@ -269,16 +265,15 @@ impl Output for FewFiles<'_> {
                 }
             }
         }
-        drop(few);
-        self.output.send(ranked)
+        self.sink.send(ranked)
     }
 
     fn is_live(&self) -> bool {
-        self.output.is_live()
+        self.sink.is_live()
     }
 
-    fn progress(&self, progress: Progress) {
-        self.output.progress(progress);
+    fn progress(&mut self, progress: Progress) {
+        self.sink.progress(progress);
     }
 }
 

@@ -5,12 +5,12 @@
 //! bytes read would therefore reveal which trigrams occur in hidden repositories.
 
 use std::ops::ControlFlow;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use aeterna_access::{Caller, SignIn};
-use aeterna_index::search::{Explain, Match, Output, Progress, Ranked, SearchResponse};
+use aeterna_index::search::{Explain, Progress, Ranked, SearchResponse};
 
 use super::AppState;
+use crate::sink::Sink;
 
 /// Returns whether the caller may find all repositories, regardless of the policies.
 pub fn finds_everything(state: &AppState, caller: &Caller) -> bool {
@@ -28,52 +28,37 @@ pub fn restrict(response: &mut SearchResponse) {
 
 /// Passes results through, and reports their number as the progress instead of the engine's counters.
 pub struct Restricted<'a> {
-    output: &'a dyn Output,
-    begun: AtomicBool,
-    sent: AtomicU64,
+    sink: &'a mut dyn Sink,
+    has_begun: bool,
+    sent: u64,
 }
 
 impl<'a> Restricted<'a> {
-    pub fn new(output: &'a dyn Output) -> Self {
-        Self { output, begun: AtomicBool::new(false), sent: AtomicU64::new(0) }
+    pub fn new(sink: &'a mut dyn Sink) -> Self {
+        Self { sink, has_begun: false, sent: 0 }
     }
 
-    fn report(&self, sent: u64) {
-        self.output.progress(Progress { verified: sent, candidates: sent });
+    fn report(&mut self) {
+        self.has_begun = true;
+        self.sink.progress(Progress { verified: self.sent, candidates: self.sent });
     }
 }
 
-impl Output for Restricted<'_> {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        self.output.write(found, into);
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let documents = ranked.len() as u64;
-        self.output.send(ranked)?;
-        self.report(self.sent.fetch_add(documents, Ordering::Relaxed) + documents);
+impl Sink for Restricted<'_> {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        self.sent += ranked.len() as u64;
+        self.sink.send(ranked)?;
+        self.report();
         ControlFlow::Continue(())
     }
 
-    fn pinned(&self, cursor: &str, closed: &[u32]) -> bool {
-        self.output.pinned(cursor, closed)
-    }
-
-    fn in_parts(&self, found: Vec<Ranked>) -> bool {
-        self.output.in_parts(found)
-    }
-
-    fn pause(&self, so_far: &SearchResponse) -> ControlFlow<()> {
-        self.output.pause(so_far)
+    fn progress(&mut self, _: Progress) {
+        if !self.has_begun {
+            self.report();
+        }
     }
 
     fn is_live(&self) -> bool {
-        self.output.is_live()
-    }
-
-    fn progress(&self, _: Progress) {
-        if !self.begun.swap(true, Ordering::Relaxed) {
-            self.report(0);
-        }
+        self.sink.is_live()
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use aeterna_access::Caller;
 use aeterna_index::query::{About, LanguageNames, ParseOptions, parse};
 use aeterna_index::search::{
-    Alert, Cancel, Limits, Output, SearchRequest, SearchResponse, about, history_kind,
+    Alert, Cancel, Limits, SearchRequest, SearchResponse, about, history_kind,
 };
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -30,6 +30,7 @@ use crate::api::search::{SearchAnswer, SearchParameters};
 use crate::config::Config;
 use crate::gather;
 use crate::saved;
+use crate::sink::Sink;
 use crate::telemetry::Metrics;
 use crate::telemetry::request::{current, for_request};
 use crate::telemetry::traces;
@@ -80,8 +81,8 @@ async fn answer(
     let request = request_of(state, &caller, parameters)?;
     let (sender, body) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let search = start(state, caller, request, move |state, caller, request| {
-        let answer = Answer::new(Writer::new(sender.with_slot(&state.searches)));
-        let rest = related::answer(state, caller, request, mode, &answer)?;
+        let mut answer = Answer::new(Writer::new(sender.with_slot(&state.searches)));
+        let rest = related::answer(state, caller, request, mode, &mut answer)?;
         answer.end(rest);
         Ok(())
     })?;
@@ -285,7 +286,7 @@ pub fn of_one_kind(
     state: &Arc<AppState>,
     caller: &Caller,
     request: &SearchRequest,
-    output: &dyn Output,
+    sink: &mut dyn Sink,
 ) -> Result<SearchResponse, Problem> {
     if state.config.history_max_commits == 0 && history_kind(&request.query).is_some() {
         let detail = "the history is not indexed on this server; `history.max_commits` turns it on";
@@ -294,25 +295,24 @@ pub fn of_one_kind(
     saved::with_sets(state, caller, request, |request| match &state.cluster {
         Some(cluster) => {
             let here = (cluster, &state.access, &state.pages);
-            gather::search(here, caller, request, output).map_err(Problem::from)
+            gather::search(here, caller, request, sink).map_err(Problem::from)
         }
-        None => state.pages.search(request, output).map_err(Problem::from),
+        None => state.pages.search(request, sink).map_err(Problem::from),
     })
 }
 
-/// Searches this node or its cluster, sends the results to the output, and counts the search.
+/// Searches this node or its cluster, sends the results to the sink, and counts the search.
 pub fn search(
     state: &Arc<AppState>,
     caller: &Caller,
     request: &SearchRequest,
-    output: &dyn Output,
+    sink: &mut dyn Sink,
 ) -> Result<SearchResponse, Problem> {
     let is_restricted = !finds_everything(state, caller);
-    let restricted = Restricted::new(output);
-    let output: &dyn Output = if is_restricted { &restricted } else { output };
+    let sink: &mut dyn Sink = if is_restricted { &mut Restricted::new(sink) } else { sink };
     let answer = match about(&request.query) {
-        About::Any => mixed::search(state, caller, request, output),
-        About::Code | About::Tickets(_) => of_one_kind(state, caller, request, output),
+        About::Any => mixed::search(state, caller, request, sink),
+        About::Code | About::Tickets(_) => of_one_kind(state, caller, request, sink),
     };
     match answer {
         Ok(mut response) => {

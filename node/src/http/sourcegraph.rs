@@ -15,15 +15,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aeterna_access::Caller;
-use aeterna_index::search::{
-    Match, Output, Ranked, Relation, SearchRequest, SearchResponse, SkipReason,
-};
+use aeterna_index::search::{Ranked, Relation, SearchRequest, SearchResponse, SkipReason};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream;
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::IntoParams;
@@ -37,10 +34,10 @@ use super::extract::Parameters;
 use super::problem::Problem;
 use super::search::{check_query, request_of, search, start};
 use super::zoekt::{Missing, replace_repositories};
-use crate::api::result::write_result;
 use crate::api::search::{ResultType, SearchParameters, SearchResult};
 use crate::api::sourcegraph::{Alert, Filter, Found, LeftOut, Progress};
 use crate::api::{json as written, links};
+use crate::sink::Sink;
 
 /// Default number of matches, without `count:` and `display`.
 const MATCHES: u64 = 500;
@@ -123,10 +120,10 @@ async fn run(
     let sender = sender.with_slot(&state.searches);
     let sent =
         Sent { left: display.map_or(matches, |display| display.min(matches)), ..Sent::default() };
-    let events = Events { sender, in_chunks, started: Instant::now(), sent: Mutex::new(sent) };
+    let mut events = Events { sender, in_chunks, started: Instant::now(), sent };
     let search = start(state, caller, request, move |state, caller, request| {
         // Errors are ignored, as they only mean that the client has disconnected.
-        let _ = match search(state, caller, request, &events) {
+        let _ = match search(state, caller, request, &mut events) {
             Ok(mut response) => {
                 missing.add_to(&mut response);
                 events.end(&response)
@@ -195,7 +192,7 @@ struct Events {
     sender: Sender<Event>,
     in_chunks: bool,
     started: Instant,
-    sent: Mutex<Sent>,
+    sent: Sent,
 }
 
 #[derive(Default)]
@@ -249,7 +246,7 @@ impl Sent {
 
 impl Events {
     fn end(&self, response: &SearchResponse) -> ControlFlow<()> {
-        let sent = self.sent.lock();
+        let sent = &self.sent;
         let skipped = left_out(response, sent.matches);
         let filters = sent.filters(!skipped.is_empty());
         if !filters.is_empty() {
@@ -269,15 +266,11 @@ impl Events {
     }
 }
 
-impl Output for Events {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        write_result(&found, into);
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let mut sent = self.sent.lock();
-        let found: Vec<Found> =
-            read_results(&ranked).filter_map(|result| sent.add(result, self.in_chunks)).collect();
+impl Sink for Events {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+        let found: Vec<Found> = read_results(&ranked)
+            .filter_map(|result| self.sent.add(result, self.in_chunks))
+            .collect();
         if found.is_empty() {
             ControlFlow::Continue(())
         } else {

@@ -3,10 +3,9 @@
 use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use aeterna_index::search::{Match, Output, Progress, Ranked};
+use aeterna_index::search::{Progress, Ranked};
 use axum::extract::State;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use futures_util::Stream;
@@ -22,8 +21,8 @@ use super::related;
 use super::search::{request_of, start};
 use crate::api::json as written;
 use crate::api::problem::ProblemBody;
-use crate::api::result::write_result;
 use crate::api::search::{SearchAnswer, SearchParameters};
+use crate::sink::Sink;
 
 const BATCH: usize = 50;
 /// An event takes no further result once it has this many bytes.
@@ -50,9 +49,9 @@ pub async fn stream(
     let (sender, parts) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
     let sender = sender.with_slot(&state.searches);
     // With `requireComplete`, the search may still be refused, so progress events must not start the response.
-    let events = Events { sender, begun: AtomicBool::new(!request.require_complete) };
+    let mut events = Events { sender, has_begun: !request.require_complete };
     let search = start(&state, caller, request, move |state, caller, request| {
-        let rest = related::answer(state, caller, request, mode, &events)?;
+        let rest = related::answer(state, caller, request, mode, &mut events)?;
         // Errors are ignored, as they only mean that the client has disconnected.
         let _ = events.end(rest);
         Ok(())
@@ -63,18 +62,18 @@ pub async fn stream(
 /// Sends a search's results as events.
 struct Events {
     sender: Sender<Event>,
-    begun: AtomicBool,
+    has_begun: bool,
 }
 
 impl Events {
     /// Sends an event, and blocks while the client is slow.
-    fn event(&self, name: &str, data: impl AsRef<str>) -> ControlFlow<()> {
-        self.begun.store(true, Ordering::Relaxed);
+    fn event(&mut self, name: &str, data: impl AsRef<str>) -> ControlFlow<()> {
+        self.has_begun = true;
         self.sender.send(Event::default().event(name).data(data))
     }
 
     /// Sends serialised results as events of limited size.
-    fn lists(&self, name: &str, results: &[Vec<u8>]) -> ControlFlow<()> {
+    fn lists(&mut self, name: &str, results: &[Vec<u8>]) -> ControlFlow<()> {
         let mut left = results;
         while !left.is_empty() {
             let mut bytes = 0;
@@ -93,7 +92,7 @@ impl Events {
     }
 
     /// Sends the events that follow the results.
-    fn end(&self, mut answer: SearchAnswer) -> ControlFlow<()> {
+    fn end(&mut self, mut answer: SearchAnswer) -> ControlFlow<()> {
         let related: Vec<Vec<u8>> = answer.related.iter().map(written).collect();
         self.lists("related", &related)?;
         if let Some(facets) = answer.facets.take() {
@@ -116,12 +115,8 @@ impl Events {
     }
 }
 
-impl Output for Events {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        write_result(&found, into);
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
+impl Sink for Events {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         let results: Vec<Vec<u8>> = ranked.into_iter().flat_map(|one| one.results).collect();
         self.lists("matches", &results)
     }
@@ -130,8 +125,8 @@ impl Output for Events {
         true
     }
 
-    fn progress(&self, progress: Progress) {
-        if self.begun.load(Ordering::Relaxed) {
+    fn progress(&mut self, progress: Progress) {
+        if self.has_begun {
             let Progress { verified, candidates } = progress;
             let data = json!({"verified": verified, "candidates": candidates}).to_string();
             // If the channel is full, this event is dropped; a later progress event replaces it.

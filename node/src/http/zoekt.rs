@@ -231,8 +231,8 @@ async fn collected(
     request: SearchRequest,
 ) -> Result<(SearchResponse, Vec<SearchResult>), Problem> {
     start(state, Arc::clone(caller), request, move |state, caller, request| {
-        let results = Collected::default();
-        let response = search(state, caller, request, &results)?;
+        let mut results = Collected::default();
+        let response = search(state, caller, request, &mut results)?;
         Ok((response, results.take()))
     })?
     .finish()

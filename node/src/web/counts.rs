@@ -66,8 +66,8 @@ async fn counted_and_listed(
     request.limits.documents = usize::try_from(listed).unwrap_or(usize::MAX);
     request.limits.deadline = request.limits.deadline.min(DEADLINE);
     within_limits(visitor, request, |state, caller, request| {
-        let results = Collected::default();
-        let response = search(state, caller, request, &results)?;
+        let mut results = Collected::default();
+        let response = search(state, caller, request, &mut results)?;
         let answer = SearchAnswer::new(response, u64::from(state.manager.index().count()));
         Ok(SearchAnswer { results: results.take(), ..answer })
     })

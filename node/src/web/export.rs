@@ -2,10 +2,9 @@
 
 use std::ops::ControlFlow;
 
-use aeterna_index::search::{Match, Output, Ranked, history_kind};
+use aeterna_index::search::{Ranked, history_kind};
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
-use parking_lot::Mutex;
 use serde::Deserialize;
 
 use super::links;
@@ -14,13 +13,13 @@ use super::sign_in::public_url;
 use super::visitor::Visitor;
 use crate::api::changes::{Change, LineChange};
 use crate::api::question::SearchMode;
-use crate::api::result::write_result;
 use crate::api::search::{Chunk, ResultType, SearchAnswer, SearchParameters, SearchResult};
 use crate::http::answer::read_results;
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
 use crate::http::related;
 use crate::http::search::request_of;
+use crate::sink::Sink;
 
 const MAX_ROWS: usize = 10_000;
 /// No more rows are added once the CSV file reaches this size.
@@ -51,15 +50,14 @@ pub async fn csv(
     }
     let server = public_url(&visitor.state, &headers, "/")?;
     let columns: &[&str] = if history_kind(&q).is_some() { &COLUMNS_OF_HISTORY } else { &COLUMNS };
-    let table = Table::new(server.as_str().trim_end_matches('/'), columns);
+    let mut table = Table::new(server.as_str().trim_end_matches('/'), columns);
     let parameters = SearchParameters { q, ..SearchParameters::default() };
     let mut request = request_of(&visitor.state, &visitor.caller, parameters)?;
     request.limits.documents = request.limits.documents.min(MAX_ROWS);
     request.page_size = request.limits.documents;
     let (text, is_complete) = within_limits(&visitor, request, move |state, caller, request| {
-        let rows = Rows(Mutex::new(table));
-        let answer = related::answer(state, caller, request, SearchMode::Exact, &rows)?;
-        Ok(rows.0.into_inner().end(&answer))
+        let answer = related::answer(state, caller, request, SearchMode::Exact, &mut table)?;
+        Ok(table.end(&answer))
     })
     .await?;
     let disposition = match is_complete {
@@ -74,19 +72,11 @@ pub async fn csv(
     Ok((headers, text).into_response())
 }
 
-/// Adds results to the table as they are found, so that they are not held in memory.
-struct Rows(Mutex<Table>);
-
-impl Output for Rows {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        write_result(&found, into);
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let mut table = self.0.lock();
+impl Sink for Table {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         // The search continues after the table is full, because only its final response reports what was skipped.
-        if !table.is_full {
-            read_results(&ranked).for_each(|result| table.add(&result));
+        if !self.is_full {
+            read_results(&ranked).for_each(|result| self.add(&result));
         }
         ControlFlow::Continue(())
     }

@@ -35,7 +35,7 @@ pub fn find(state: &Arc<AppState>, caller: &Caller, request: &SearchRequest) -> 
         let mut request = SearchRequest { query, page_size, chunks: false, ..request.clone() };
         request.limits.documents = page_size;
         request.limits.deadline = request.limits.deadline.min(TIME_LIMIT);
-        let response = of_one_kind(state, caller, &request, &Collected::default()).ok()?;
+        let response = of_one_kind(state, caller, &request, &mut Collected::default()).ok()?;
         Some(Count::from(response.counts.documents))
     };
     count(&queries.phrase, 1).filter(|files| files.value > 0)?;

@@ -246,8 +246,8 @@ async fn found(
         let phrase = phrase::find(state, caller, request);
         let query = phrase.as_ref().map_or(&request.query, |phrase| &phrase.queries.phrase);
         let request = SearchRequest { query: query.clone(), ..request.clone() };
-        let results = Collected::default();
-        let answer = related::answer(state, caller, &request, SearchMode::Auto, &results)?;
+        let mut results = Collected::default();
+        let answer = related::answer(state, caller, &request, SearchMode::Auto, &mut results)?;
         Ok((SearchAnswer { results: results.take(), ..answer }, phrase))
     })
     .await
@@ -371,8 +371,8 @@ async fn history(visitor: &Visitor, query: &str) -> Option<InHistory> {
     request.limits.deadline = request.limits.deadline.min(HISTORY_DEADLINE);
     let all = links::search(&query);
     let groups = within_limits(visitor, request, move |state, caller, request| {
-        let results = Collected::default();
-        of_one_kind(state, caller, request, &results)?;
+        let mut results = Collected::default();
+        of_one_kind(state, caller, request, &mut results)?;
         Ok(groups(&query, results.take(), PAGE_BYTES / 4))
     });
     // Not every query is valid for the history.

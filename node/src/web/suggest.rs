@@ -254,8 +254,8 @@ impl Names<'_> {
         request.limits.documents = page_size;
         request.limits.deadline = request.limits.deadline.min(DEADLINE);
         within_limits(self.visitor, request, |state, caller, request| {
-            let results = Collected::default();
-            let response = match of_one_kind(state, caller, request, &results) {
+            let mut results = Collected::default();
+            let response = match of_one_kind(state, caller, request, &mut results) {
                 Err(problem) if problem.status() == StatusCode::BAD_REQUEST => return Ok(None),
                 response => response?,
             };

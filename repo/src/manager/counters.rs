@@ -1,10 +1,9 @@
 //! Counts that the manager keeps in memory: usage of repositories, and restored mirrors.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use aeterna_index::{RepositoryId, RepositoryInfo};
+use aeterna_index::RepositoryId;
 use parking_lot::Mutex;
 
 use crate::catalog::UsageCounts;
@@ -37,12 +36,6 @@ impl UsageCounters {
         let used = UsageCounts { searches: 0, reads: 1 };
         self.add(tenant, None, used);
         self.add(tenant, Some(repository), used);
-    }
-
-    pub(crate) fn searched(&self, found: HashMap<RepositoryId, Arc<RepositoryInfo>>) {
-        for info in found.into_values() {
-            self.found(&info.tenant, info.whole());
-        }
     }
 
     /// Counts a search with results in a repository. Results in collections, such as issues, do not count.

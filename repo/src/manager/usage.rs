@@ -2,16 +2,12 @@
 //!
 //! Counts are collected in memory and regularly added to the catalog.
 
-use std::collections::{HashMap, HashSet};
-use std::ops::ControlFlow;
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aeterna_index::search::{
-    Match, Output, Progress, Ranked, SearchError, SearchRequest, SearchResponse,
-};
-use aeterna_index::{RepositoryId, RepositoryInfo};
-use parking_lot::RwLock;
+use aeterna_index::RepositoryId;
+use aeterna_index::search::{Output, SearchError, SearchRequest, SearchResponse};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -102,19 +98,21 @@ impl RepoManager {
         self.inner.usage.add(tenant, None, UsageCounts { searches: 1, reads: 0 });
     }
 
-    /// Counts a search with results in a repository, for searches that were answered without the index.
+    /// Counts a search with results in a repository.
     pub fn count_found(&self, tenant: &str, repository: RepositoryId) {
         self.inner.usage.found(tenant, repository);
     }
 
+    /// Searches the index, and counts the search for each repository with results.
     pub fn search_into(
         &self,
         request: &SearchRequest,
         output: &dyn Output,
     ) -> Result<SearchResponse, SearchError> {
-        let counting = CountingOutput { output, found: RwLock::default() };
-        let answer = self.inner.index.search_into(request, &counting);
-        self.inner.usage.searched(counting.found.into_inner());
+        let write = |found, into: &mut Vec<u8>| output.write(found, into);
+        let mut search = self.inner.index.start(request, &write);
+        let answer = search.send_to(output);
+        search.repositories().iter().for_each(|info| self.count_found(&info.tenant, info.whole()));
         answer
     }
 }
@@ -178,42 +176,5 @@ impl Operations<'_> {
             }
             filter.after = page.last().map(|last| last.repository.name.clone());
         }
-    }
-}
-
-struct CountingOutput<'a> {
-    output: &'a dyn Output,
-    found: RwLock<HashMap<RepositoryId, Arc<RepositoryInfo>>>,
-}
-
-impl Output for CountingOutput<'_> {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        let id = found.repository.id;
-        let is_known = |known: &HashMap<_, _>| known.contains_key(&id);
-        if !is_known(&self.found.read()) {
-            let mut known = self.found.write();
-            known.insert(id, Arc::clone(&found.repository));
-        }
-        self.output.write(found, into);
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        self.output.send(ranked)
-    }
-
-    fn pinned(&self, cursor: &str, closed: &[u32]) -> bool {
-        self.output.pinned(cursor, closed)
-    }
-
-    fn in_parts(&self, found: Vec<Ranked>) -> bool {
-        self.output.in_parts(found)
-    }
-
-    fn pause(&self, so_far: &SearchResponse) -> ControlFlow<()> {
-        self.output.pause(so_far)
-    }
-
-    fn progress(&self, progress: Progress) {
-        self.output.progress(progress);
     }
 }

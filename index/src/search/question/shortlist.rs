@@ -75,7 +75,7 @@ impl SetWeights {
 }
 
 impl Shortlist {
-    /// Call it within [`Workers::run`].
+    /// Call it during the search's turn.
     pub(crate) fn new(
         query: &Compiled,
         question: &Question,
@@ -116,7 +116,7 @@ impl Shortlist {
         self.entries.iter().map(|entry| entry.candidate)
     }
 
-    /// Reads and scores the documents. Returns those that contain a term. Call it within [`Workers::run`].
+    /// Reads and scores the documents. Returns those that contain a term. Call it during the search's turn.
     pub(crate) fn answer(
         &self,
         question: &Question,

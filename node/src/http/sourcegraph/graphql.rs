@@ -89,8 +89,8 @@ async fn run(
     };
     let Plan { request, missing, .. } = plan;
     let found = start(state, caller, request, |state, caller, request| {
-        let results = Collected::default();
-        let response = search(state, caller, request, &results)?;
+        let mut results = Collected::default();
+        let response = search(state, caller, request, &mut results)?;
         Ok((response, results.take()))
     })?;
     let (mut response, results) = match found.finish().await {

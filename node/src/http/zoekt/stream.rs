@@ -5,18 +5,16 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aeterna_index::search::{Match, Output, Ranked};
+use aeterna_index::search::Ranked;
 use aeterna_proto::Message;
 use aeterna_proto::zoekt::{FileMatch, Progress, SearchResponse, Stats, StreamSearchResponse};
 use futures_util::{Stream, StreamExt};
-use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::Handle;
 use tonic::Status;
 
 use super::grpc::status;
 use super::query::Query;
 use super::{Requester, plan, whole_files};
-use crate::api::result::write_result;
 use crate::api::search::SearchResult;
 use crate::api::zoekt::{Returned, ZoektOptions, ZoektReply};
 use crate::http::answer::read_results;
@@ -24,6 +22,7 @@ use crate::http::body::{self, Sender};
 use crate::http::in_process::InProcess;
 use crate::http::problem::Problem;
 use crate::http::search::{search, start};
+use crate::sink::Sink;
 
 /// Number of results whose files are read and sent together.
 const BATCH: usize = 50;
@@ -40,16 +39,17 @@ pub async fn stream(
     let Requester { state, caller, api } = by;
     let (request, missing) = plan(by, query, &options).await?;
     let (sender, messages) = body::channel(Duration::from_secs(state.config.write_timeout_seconds));
-    let files = Files {
+    let mut files = Files {
         sender: sender.with_slot(&state.searches),
         api: api.clone(),
         runtime: Handle::current(),
-        sent: Mutex::new(Sent { returned: Returned::new(options), bytes_read: 0 }),
+        returned: Returned::new(options),
+        bytes_read: 0,
     };
     let search = start(state, Arc::clone(caller), request, move |state, caller, request| {
-        let mut response = search(state, caller, request, &files)?;
+        let mut response = search(state, caller, request, &mut files)?;
         missing.add_to(&mut response);
-        let end = ZoektReply::new(response, Vec::new(), &files.sent().returned);
+        let end = ZoektReply::new(response, Vec::new(), &files.returned);
         // Errors are ignored, as they only mean that the client has disconnected.
         let _ = files.send_message(end.into());
         Ok(())
@@ -64,21 +64,12 @@ struct Files {
     sender: Sender<Result<StreamSearchResponse, Status>>,
     api: InProcess,
     runtime: Handle,
-    sent: Mutex<Sent>,
-}
-
-/// Running totals over the messages sent so far.
-struct Sent {
     returned: Returned,
     /// Bytes of whole files that were read.
     bytes_read: u64,
 }
 
 impl Files {
-    fn sent(&self) -> MutexGuard<'_, Sent> {
-        self.sent.lock()
-    }
-
     fn send_message(&self, response: SearchResponse) -> ControlFlow<()> {
         self.sender.send(Ok(StreamSearchResponse { response_chunk: Some(response) }))
     }
@@ -88,8 +79,8 @@ impl Files {
         self.send_message(SearchResponse { stats, progress, files })
     }
 
-    fn send_results(&self, results: Vec<SearchResult>, sent: &mut Sent) -> ControlFlow<()> {
-        let read = whole_files(&self.api, &results, sent.returned.options(), &mut sent.bytes_read);
+    fn send_results(&mut self, results: Vec<SearchResult>) -> ControlFlow<()> {
+        let read = whole_files(&self.api, &results, self.returned.options(), &mut self.bytes_read);
         let contents = match self.runtime.block_on(read) {
             Ok(contents) => contents,
             Err(problem) => {
@@ -98,7 +89,7 @@ impl Files {
             }
         };
         let (mut files, mut bytes) = (Vec::new(), 0);
-        for file in sent.returned.files(results, contents) {
+        for file in self.returned.files(results, contents) {
             let file = FileMatch::from(file);
             bytes += file.encoded_len();
             if bytes > MESSAGE_BYTES && !files.is_empty() {
@@ -111,20 +102,15 @@ impl Files {
     }
 }
 
-impl Output for Files {
-    fn write(&self, found: Match, into: &mut Vec<u8>) {
-        write_result(&found, into);
-    }
-
-    fn send(&self, ranked: Vec<Ranked>) -> ControlFlow<()> {
-        let mut sent = self.sent();
+impl Sink for Files {
+    fn send(&mut self, ranked: Vec<Ranked>) -> ControlFlow<()> {
         let mut results = read_results(&ranked);
-        while !sent.returned.is_full() {
+        while !self.returned.is_full() {
             let batch: Vec<_> = results.by_ref().take(BATCH).collect();
             if batch.is_empty() {
                 break;
             }
-            self.send_results(batch, &mut sent)?;
+            self.send_results(batch)?;
         }
         ControlFlow::Continue(())
     }

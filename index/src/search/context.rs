@@ -1,0 +1,245 @@
+//! The first two steps of a search: plans the query on fixed snapshots, and finds the candidates of every segment.
+
+use std::sync::Arc;
+
+use self_cell::self_cell;
+
+use super::budget::Budget;
+use super::candidates::{SegmentCandidates, candidates};
+use super::compile::{Compiled, Expr, compile_query};
+use super::cursor::Cursor;
+use super::mode::Mode;
+use super::order::Order;
+use super::pace::Pace;
+use super::past::add_commits;
+use super::pin::{Pinned, not_open, pin};
+use super::question::Shortlist;
+use super::response::{SearchError, SearchRequest, SkipReason, Skipped};
+use super::running::Running;
+use super::serializer::Serializer;
+use super::steps::Steps;
+use super::unit_cache::UnitCache;
+use super::units::rarest_first;
+use super::windows::order_of;
+use super::workers::Workers;
+use super::{definitions, unindexed};
+use crate::IndexError;
+use crate::query::About;
+use crate::shard::past::PastRevisions;
+use crate::shard::snapshot::Loaded;
+use crate::shard::{Shard, Snapshot, shard_number};
+
+/// Number of segments whose lists are read at once, to estimate how common a match is.
+const SAMPLE: usize = 4;
+
+/// The part of a search that stays the same if it has to start again.
+pub(super) struct Task<'a> {
+    pub(super) request: SearchRequest,
+    /// `None` if the response holds the results.
+    pub(super) serializer: Option<Serializer<'a>>,
+    pub(super) workers: Workers<'a>,
+    /// Whether the caller searches elsewhere for the requested shards that are not open.
+    pub(super) closed_elsewhere: bool,
+    /// Whether the caller merges the repositories that are indexed in parts.
+    pub(super) parts_elsewhere: bool,
+}
+
+/// A compiled query, and the snapshots that it will search.
+pub(super) struct Planned {
+    query: Compiled,
+    mode: Mode,
+    budget: Budget,
+    pub(super) pinned: Pinned,
+    report: Report,
+}
+
+/// The parts of the response that are known before any candidate is verified, and the times of the steps.
+pub(super) struct Report {
+    /// Position at which the results begin.
+    pub(super) cursor: Cursor,
+    pub(super) skipped: Vec<Skipped>,
+    pub(super) archived: Vec<String>,
+    /// The trigram expressions, if an explanation is requested.
+    pub(super) plan: String,
+    pub(super) steps: Steps,
+}
+
+/// The data that verification reads.
+pub(super) struct Context {
+    query: Compiled,
+    mode: Mode,
+    budget: Budget,
+    segments: Segments,
+    shortlist: Option<Shortlist>,
+    unit_cache: UnitCache,
+}
+
+type Candidates<'a> = Vec<SegmentCandidates<'a>>;
+
+self_cell!(
+    struct Segments {
+        owner: Vec<Arc<Snapshot>>,
+        #[covariant]
+        dependent: Candidates,
+    }
+);
+
+impl Planned {
+    /// `count` is the total number of shards, open or not.
+    pub(super) fn new(
+        open: &[Arc<Shard>],
+        count: u32,
+        request: &SearchRequest,
+        past: &PastRevisions,
+    ) -> Result<Self, SearchError> {
+        let mut steps = Steps::start();
+        let mut query = compile_query(&request.query)?;
+        query.weights = request.weights;
+        let budget = Budget::start(&request.limits, query.options.timeout, request.cancel.clone());
+        past.evict();
+        let mut pinned = pin(open, count, request, past)?;
+        let without_commits = add_commits(past, &query, request, &mut pinned)?;
+        let mode = Mode::of(&query, request, &pinned);
+        steps.end("plan");
+
+        let is_searched = |id| {
+            let number = shard_number(id, count);
+            pinned.shards.iter().any(|shard| shard.number() == number)
+        };
+        let missed = unindexed::missed(&query, request, &pinned.snapshots, is_searched);
+        let report = Report {
+            cursor: pinned.cursor.clone(),
+            skipped: missed.skipped.into_iter().chain(without_commits).collect(),
+            archived: missed.archived,
+            // This precedes sorting, since the order depends on text that the caller may not see.
+            plan: if request.explain { query.plan_text() } else { String::new() },
+            steps,
+        };
+        Ok(Self { query, mode, budget, pinned, report })
+    }
+
+    /// Finds the candidates and their order. Call it during the search's turn.
+    pub(super) fn find_candidates(
+        self,
+        task: &Task,
+    ) -> Result<(Context, Order, Report), SearchError> {
+        let Self { mut query, mode, budget, pinned, mut report } = self;
+        let Pinned { shards, snapshots, closed, .. } = pinned;
+        let Task { request, workers, .. } = task;
+        if !closed.is_empty() && !task.closed_elsewhere {
+            report.skipped.insert(0, not_open(&closed));
+        }
+        let plans = query.atoms.iter_mut().map(|atom| &mut atom.plan);
+        rarest_first(plans.chain(&mut query.wording.texts), &snapshots, &request.visible)?;
+        let segments = Segments::try_new(snapshots, |snapshots| {
+            let (states, limits) = ((&shards[..], &snapshots[..]), (workers, &budget));
+            all_candidates(&query, &mode, states, request, limits, &mut report.skipped)
+        })?;
+        let found = segments.borrow_dependent();
+        query.alerts.extend(definitions::alert(&query, found));
+        sort_by_cost(&mut query.expr, found);
+        let (order, shortlist) = match &query.question {
+            Some(question) => {
+                let shortlist = Shortlist::new(&query, question, found, workers)?;
+                (Order::of(found, shortlist.candidates()), Some(shortlist))
+            }
+            None => (order_of(&query, &mode, found, workers)?, None),
+        };
+        report.steps.end("candidates");
+        let unit_cache = UnitCache::default();
+        Ok((Context { query, mode, budget, segments, shortlist, unit_cache }, order, report))
+    }
+}
+
+impl Context {
+    pub(super) fn running<'a>(&'a self, task: &'a Task) -> Running<'a> {
+        Running {
+            query: &self.query,
+            mode: &self.mode,
+            request: &task.request,
+            snapshots: self.segments.borrow_owner(),
+            segments: self.segments.borrow_dependent(),
+            budget: &self.budget,
+            serializer: task.serializer.as_ref(),
+            parts_elsewhere: task.parts_elsewhere,
+            workers: &task.workers,
+            unit_cache: &self.unit_cache,
+            shortlist: self.shortlist.as_ref(),
+        }
+    }
+}
+
+fn all_candidates<'a>(
+    query: &Compiled,
+    mode: &Mode,
+    (shards, snapshots): (&[Arc<Shard>], &'a [Arc<Snapshot>]),
+    request: &SearchRequest,
+    (workers, budget): (&Workers, &Budget),
+    skipped: &mut Vec<Skipped>,
+) -> Result<Vec<SegmentCandidates<'a>>, SearchError> {
+    let parts: Vec<(usize, &Snapshot, &Loaded)> = snapshots
+        .iter()
+        .enumerate()
+        .flat_map(|(shard, snapshot)| {
+            snapshot.segments.iter().map(move |loaded| (shard, &**snapshot, loaded))
+        })
+        .collect();
+    let wants_all = mode.exhaustive
+        || query.about != About::Code
+        || query.history.is_some()
+        || query.atoms.iter().any(|atom| atom.symbol.is_some());
+    let of_segment = |(): &mut (), (number, part): (usize, (usize, &'a Snapshot, &'a Loaded))| {
+        let (shard, snapshot, loaded) = part;
+        let found =
+            candidates(query, snapshot, loaded, &request.visible, &Pace::new(budget, workers));
+        let found = found.and_then(|found| {
+            if wants_all || number < SAMPLE {
+                found.read_lists(query)?;
+            }
+            Ok(found)
+        });
+        (shard, found)
+    };
+    let found = workers.map(parts.into_iter().enumerate().collect(), 1, || (), of_segment);
+    let mut segments = Vec::with_capacity(found.len());
+    for (shard, result) in found {
+        match result {
+            Ok(candidates) => segments.push(candidates),
+            Err(SearchError::Index(error @ IndexError::Damaged { .. })) => {
+                shards[shard].report(&error);
+                skipped.push(Skipped {
+                    reason: SkipReason::ShardRestoring,
+                    message: "a part of the index was damaged and is being rebuilt".to_owned(),
+                    items: Vec::new(),
+                });
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(segments)
+}
+
+/// Sorts children by the number of units to read, so that documents are rejected early.
+fn sort_by_cost(expr: &mut Expr, segments: &[SegmentCandidates]) {
+    match expr {
+        Expr::And(children) | Expr::Or(children) => {
+            children.iter_mut().for_each(|child| sort_by_cost(child, segments));
+            children.sort_by_cached_key(|child| cost(child, segments));
+        }
+        Expr::Not(child) => sort_by_cost(child, segments),
+        _ => {}
+    }
+}
+
+fn cost(expr: &Expr, segments: &[SegmentCandidates]) -> u64 {
+    match expr {
+        Expr::All | Expr::Nothing | Expr::Filter(_) => 0,
+        Expr::Atom(number) => {
+            segments.iter().map(|segment| u64::from(segment.unit_count(*number))).sum::<u64>() + 1
+        }
+        Expr::Not(child) => cost(child, segments),
+        Expr::And(children) | Expr::Or(children) => {
+            children.iter().map(|child| cost(child, segments)).sum()
+        }
+    }
+}

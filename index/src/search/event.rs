@@ -1,0 +1,37 @@
+//! The items that a running search yields.
+
+use super::key::RankKey;
+use super::response::Progress;
+
+/// An item of a [`Search`](super::Search).
+#[derive(Debug)]
+pub enum SearchEvent {
+    /// The search has chosen its snapshots. This comes first, and again if a damaged file makes the search start over.
+    Pinned {
+        /// Cursor at the beginning of the results.
+        cursor: String,
+        /// Requested shards that are not open.
+        closed: Vec<u32>,
+    },
+    /// The repositories found that are indexed in parts, in rank order. This precedes all results of a search for
+    /// repositories. They are among the results too, unless the search is [`merged`](super::Search::merged).
+    InParts(Vec<Ranked>),
+    /// The next results in rank order; never empty.
+    Results(Vec<Ranked>),
+    /// Number of candidates verified so far.
+    Progress(Progress),
+}
+
+/// A document or repository that was found, with its results.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ranked {
+    /// Key that ranks it among others.
+    pub key: RankKey,
+    /// Results as serialized by [`WriteResult`](super::WriteResult): the document or repository, or the document's definitions. It is
+    /// empty if none is of the requested kind, or if time ran out.
+    pub results: Vec<Vec<u8>>,
+    /// First half of the cursor position right after it, for [`cursor_at`](super::cursor_at).
+    pub window: u64,
+    /// Second half of that position.
+    pub within: u64,
+}

@@ -1,0 +1,52 @@
+//! Settings of a search that follow from its query and its request.
+
+use super::compile::{Compiled, Linguist};
+use super::pin::Pinned;
+use super::response::{SearchError, SearchRequest};
+use super::window_size::WindowSize;
+use crate::query::tree::{Count as Wanted, QueryOptions, ResultType, Select};
+use crate::query::{ParseOptions, parse};
+
+pub(crate) struct Mode {
+    /// Whether every candidate is verified before the first result is returned.
+    pub(crate) exhaustive: bool,
+    pub(crate) page: usize,
+    pub(crate) window_size: WindowSize,
+    /// Whether the results are repositories.
+    pub(crate) repositories: bool,
+    /// Whether the results are definitions.
+    pub(crate) symbols: bool,
+}
+
+impl Mode {
+    pub(super) fn of(query: &Compiled, request: &SearchRequest, pinned: &Pinned) -> Self {
+        let all = query.options.count == Some(Wanted::All);
+        let repositories = query.options.result_type == ResultType::Repository
+            || query.options.select == Some(Select::Repository);
+        Self {
+            exhaustive: all || request.facets || repositories || query.question.is_some(),
+            page: page(&query.options, request),
+            window_size: WindowSize::new(query, pinned.cursor.share, pinned.growth),
+            repositories,
+            symbols: query.wants_symbols(),
+        }
+    }
+}
+
+/// Returns the number of results per page that a request asks for. For definitions, it counts the documents that
+/// contain them.
+///
+/// # Errors
+/// Returns an error if the query is invalid.
+pub fn page_of(request: &SearchRequest) -> Result<usize, SearchError> {
+    let query = parse(&request.query, &ParseOptions::new(&Linguist))?;
+    Ok(page(&query.options, request))
+}
+
+fn page(options: &QueryOptions, request: &SearchRequest) -> usize {
+    match options.count {
+        Some(Wanted::Limit(count)) => count.min(request.limits.documents),
+        Some(Wanted::All) => request.limits.documents,
+        None => request.page_size,
+    }
+}

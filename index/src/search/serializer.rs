@@ -1,0 +1,37 @@
+//! Turns results into bytes on the threads that make them.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::response::Match;
+use crate::document::{RepositoryId, RepositoryInfo};
+
+/// Function that appends a result to a buffer. The search's threads call it as soon as a result's lines are cut,
+/// concurrently and in any order.
+pub type WriteResult<'a> = &'a (dyn Fn(Match, &mut Vec<u8>) + Sync);
+
+pub(crate) struct Serializer<'a> {
+    write: WriteResult<'a>,
+    /// Repositories of the results so far. One part stands for a repository that is indexed in parts.
+    repositories: Mutex<HashMap<RepositoryId, Arc<RepositoryInfo>>>,
+}
+
+impl<'a> Serializer<'a> {
+    pub(super) fn new(write: WriteResult<'a>) -> Self {
+        Self { write, repositories: Mutex::default() }
+    }
+
+    pub(super) fn bytes_of(&self, result: Match) -> Vec<u8> {
+        let info = &result.repository;
+        self.repositories.lock().entry(info.whole()).or_insert_with(|| Arc::clone(info));
+        let mut bytes = Vec::new();
+        (self.write)(result, &mut bytes);
+        bytes
+    }
+
+    pub(super) fn repositories(&self) -> Vec<Arc<RepositoryInfo>> {
+        self.repositories.lock().values().cloned().collect()
+    }
+}

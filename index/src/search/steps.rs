@@ -1,0 +1,33 @@
+//! Measures the time of each step of a search.
+
+use std::time::{Duration, Instant};
+
+use super::response::StepTime;
+
+pub(super) struct Steps {
+    pub(super) started: Instant,
+    last: Instant,
+    pub(super) times: Vec<StepTime>,
+}
+
+impl Steps {
+    pub(super) fn start() -> Self {
+        let now = Instant::now();
+        Self { started: now, last: now, times: Vec::new() }
+    }
+
+    pub(super) fn end(&mut self, step: &'static str) {
+        let now = Instant::now();
+        let elapsed = now.saturating_duration_since(self.last);
+        match self.times.iter_mut().find(|time| time.step == step) {
+            Some(time) => time.elapsed += elapsed,
+            None => self.times.push(StepTime { step, elapsed }),
+        }
+        self.last = now;
+    }
+
+    /// Leaves time that the search has waited for its caller out of the current step.
+    pub(super) fn exclude(&mut self, waited: Duration) {
+        self.last += waited;
+    }
+}
