@@ -53,8 +53,10 @@ impl Inner {
             return;
         }
         let wanted = revisions_of(&repository.revisions);
+        // A part's revisions are read after its row, so they may be newer than its state and its count of documents.
         let is_up_to_date = |other: &Repository| {
-            other.part.is_some_and(|its| its.of == part.of)
+            other.state == State::Ready
+                && other.part.is_some_and(|its| its.of == part.of)
                 && revisions_of(&other.revisions) == wanted
         };
         let failed = others.iter().find(|other| other.state == State::Error);
