@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use aeterna_repo::catalog::Catalog;
+use aeterna_repo::catalog::{Catalog, CatalogError};
 use aeterna_repo::{DatabaseUrl, ListFilter};
 
 use crate::catalog::{inserted, new, postgres};
@@ -23,6 +23,10 @@ fn on_replica(database: &DatabaseUrl) -> DatabaseUrl {
 }
 
 async fn names(catalog: &Catalog) -> Vec<String> {
+    try_names(catalog).await.unwrap()
+}
+
+async fn try_names(catalog: &Catalog) -> Result<Vec<String>, CatalogError> {
     let filter = ListFilter {
         tenant: "default".to_owned(),
         name: None,
@@ -30,8 +34,8 @@ async fn names(catalog: &Catalog) -> Vec<String> {
         after: None,
         limit: 1_000,
     };
-    let records = tokio::time::timeout(BOUND, catalog.list(&filter)).await.unwrap().unwrap();
-    records.into_iter().map(|record| record.repository.name).collect()
+    let records = tokio::time::timeout(BOUND, catalog.list(&filter)).await.unwrap()?;
+    Ok(records.into_iter().map(|record| record.repository.name).collect())
 }
 
 /// Creates a database, and a catalog that uses it and its replica through proxies.
@@ -56,9 +60,12 @@ async fn lists_see_recent_writes_and_survive_a_primary_outage() {
     }
     database.silence();
     let deadline = Instant::now() + TIMEOUT;
-    // The last changes may not have reached the replica yet.
-    while names(&catalog).await != added {
-        assert!(Instant::now() < deadline);
+    // Until the replica has replayed the last changes, reads go to the silent primary and fail.
+    loop {
+        match try_names(&catalog).await {
+            Ok(listed) if listed == added => break,
+            outcome => assert!(Instant::now() < deadline, "{outcome:?}"),
+        }
     }
     database.resume();
     let deadline = Instant::now() + TIMEOUT;
