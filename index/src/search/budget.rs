@@ -14,7 +14,7 @@ pub(crate) enum Stop {
     Cancelled,
 }
 
-/// Ends a search early, from another thread. Clones are one and the same.
+/// Ends a search early, from another thread. All clones cancel the same search.
 ///
 /// ```
 /// use aeterna_index::search::Cancel;
@@ -39,12 +39,12 @@ impl Cancel {
     }
 }
 
-/// Minimum time to cut the lines of the results after the search itself has ended.
+/// Minimum time for extracting the lines of the results after the search itself has ended.
 const RESULTS_TIME: Duration = Duration::from_millis(500);
 
 pub(crate) struct Budget {
     start: Instant,
-    /// Nanoseconds from the start to the deadline. Time spent on waiting for a reader is added.
+    /// Nanoseconds from the start to the deadline. Time spent waiting for the caller is added.
     time: AtomicU64,
     bytes: Meter,
     matches: Meter,

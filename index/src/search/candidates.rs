@@ -50,7 +50,7 @@ pub(crate) struct SegmentCandidates<'a> {
     pub(crate) filters: Vec<Bits>,
     /// Number of documents that may match but have no content in the index, by reason.
     pub(crate) omitted: Vec<(OmitReason, u64)>,
-    /// The first of these documents, in a search of the history, which does not count them.
+    /// The first few omitted documents. Only a history search sets this; it names them instead of counting them.
     pub(crate) unsearched: Vec<u32>,
     pub(super) scanned: ScannedUnits,
     /// Languages of the documents that pass the filters, if the query asks for definitions.
@@ -77,7 +77,7 @@ impl SegmentCandidates<'_> {
         self.view.blobs.get(self.view.documents.get(document).blob)
     }
 
-    /// Returns the documents whose text may match a pattern that is no atom of the query.
+    /// Returns the documents whose text may match `plan`, which need not belong to an atom of the query.
     pub(crate) fn holding(&self, plan: &Plan) -> Result<Bits, IndexError> {
         let (units, _) = units_of(self.loaded, &self.view, plan, self.seen.as_ref())?;
         let documents = self.loaded.segment.unit_documents(&self.view);
@@ -92,7 +92,7 @@ impl SegmentCandidates<'_> {
         self.read.get()
     }
 
-    /// Reads the lists on the first call.
+    /// Reads the trigram lists on the first call; later calls return the cached result.
     pub(crate) fn read_lists(&self, query: &Compiled) -> Result<&Read, IndexError> {
         if let Some(read) = self.read.get() {
             return Ok(read);
@@ -260,7 +260,7 @@ impl Finder<'_, '_> {
         languages_of(left.iter().map(language))
     }
 
-    /// Returns the documents without content in the index that might match with it.
+    /// Returns the documents that might match if their content were indexed.
     fn omitted(&self, left: &Bits, filters: &[Bits], paths: &[Bits]) -> Vec<(OmitReason, Bits)> {
         if left.is_empty() || !self.query.searches_text() {
             return Vec::new();
@@ -382,8 +382,8 @@ impl Finder<'_, '_> {
         set
     }
 
-    /// Returns the documents that may define an atom's name, if it has one and the names are indexed. A common name is
-    /// used in a thousand times as many documents.
+    /// Returns the documents that may define an atom's name, if it has one and the names are indexed. A common name
+    /// occurs in a thousand times more documents than define it.
     fn defining(&self, atom: &Atom) -> Result<Option<Bits>, IndexError> {
         let name =
             atom.symbol.as_ref().and_then(|scope| folded_name(scope.name.as_ref()?.as_bytes()));

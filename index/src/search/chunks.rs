@@ -73,7 +73,6 @@ struct Column {
 }
 
 impl Column {
-    /// Advances the column over `text`.
     fn pass(&mut self, text: &[u8]) {
         let line = line_start(text, text.len());
         if line > 0 {
@@ -248,7 +247,7 @@ fn cut(
     let mut lines = Lines { text, context: options.context_lines, passage, last: None };
     let mut group = Group::default();
     let mut index = 0;
-    // End of the previous chunk.
+    // `floor` is the end of the previous chunk.
     let mut floor = 0;
     while index < hits.len() {
         if index >= group.last {
@@ -468,7 +467,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Counts the characters of a text. Each invalid byte counts as one.
+/// Each invalid byte counts as one character.
 fn code_points(text: &[u8]) -> u32 {
     if text.is_ascii() {
         return text.len() as u32;

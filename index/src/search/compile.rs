@@ -165,7 +165,7 @@ impl SymbolScope {
 
 pub(crate) enum CompiledFilter {
     Repository(NameMatcher),
-    /// Matches names of revisions. The name as written is for messages.
+    /// Matches names of revisions. The string is the name as typed, for messages.
     Revision(NameMatcher, String),
     /// Tests an attribute of issues, pull requests and wiki pages.
     Ticket(Test),

@@ -111,7 +111,8 @@ impl Planned {
             cursor: pinned.cursor.clone(),
             skipped: missed.skipped.into_iter().chain(without_commits).collect(),
             archived: missed.archived,
-            // This precedes sorting, since the order depends on text that the caller may not see.
+            // The plan is printed before its grams are sorted, since their order depends on text that the caller may
+            // not see.
             plan: if request.explain { query.plan_text() } else { String::new() },
             steps,
         };

@@ -12,8 +12,8 @@ use crate::IndexError;
 
 /// Approximate size of a batch of results, in bytes.
 const BATCH_BYTES: u64 = 8 << 20;
-/// Approximate size of a batch when searches hold as much memory as they may. Clients that read slowly need little
-/// more.
+/// Approximate size of a batch once searches have reached their memory limit. It bounds the further memory that a slow
+/// client ties up.
 const SMALL_BATCH_BYTES: u64 = 256 << 10;
 /// Estimated size of a result that is not serialized yet, and of each of its matches, in bytes.
 const RESULT_BYTES: u64 = 512;
@@ -23,7 +23,7 @@ const MATCH_BYTES: u64 = 256;
 #[derive(Default)]
 pub(super) struct Pending {
     documents: std::vec::IntoIter<Verified>,
-    /// Number of documents on the page before them.
+    /// Number of earlier documents on the page.
     before: usize,
     places: Places,
     /// Memory of the batch that the caller has received last.
@@ -90,7 +90,7 @@ fn write_document(
     }
 }
 
-/// Serializes repositories; `first` is the number of those before them.
+/// Serializes repository results; `first` is the index of the first one among all results.
 pub(super) fn written_repositories(
     serializer: &Serializer,
     found: Vec<(RankKey, Match)>,

@@ -1,4 +1,4 @@
-//! The items that a running search yields.
+//! The events that a running search yields: its snapshots, results and progress.
 
 use super::key::RankKey;
 use super::response::Progress;
@@ -25,13 +25,13 @@ pub enum SearchEvent {
 /// A document or repository that was found, with its results.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ranked {
-    /// Key that ranks it among others.
+    /// Sort key of the result.
     pub key: RankKey,
-    /// Results as serialized by [`WriteResult`](super::WriteResult): the document or repository, or the document's definitions. It is
-    /// empty if none is of the requested kind, or if time ran out.
+    /// The document or repository, or the document's definitions, as serialized by [`WriteResult`](super::WriteResult).
+    /// Empty if no definition is of the requested kind, or if time ran out.
     pub results: Vec<Vec<u8>>,
-    /// First half of the cursor position right after it, for [`cursor_at`](super::cursor_at).
+    /// Number of candidates before the window of the next result, for [`cursor_at`](super::cursor_at).
     pub window: u64,
-    /// Second half of that position.
+    /// Number of results of that window that precede the next result.
     pub within: u64,
 }

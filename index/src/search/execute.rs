@@ -72,8 +72,9 @@ impl Searcher {
     }
 }
 
-/// A search that works only while its caller asks for the next event. Time between two calls does not count against
-/// its deadline. The events end with the page, or with the first error; [`response`](Self::response) has the rest.
+/// A search that works only while its caller asks for the next event. Time between two calls does not count against its
+/// deadline. The events end with the page, or with the first error; [`response`](Self::response) then returns counts,
+/// facets and the next cursor.
 ///
 /// ```
 /// use aeterna_index::search::{Match, SearchError, SearchEvent, SearchRequest, Visible};
@@ -139,7 +140,7 @@ impl Search<'_> {
         paging.1.can_resume(paging.0.running(&self.task))
     }
 
-    /// Makes the events go on, if the search [can resume](Self::can_resume).
+    /// Continues the events after a pause, if the search [can resume](Self::can_resume).
     pub fn resume(&mut self) {
         if self.can_resume()
             && let Stage::Paging(paging) = &mut self.stage
@@ -184,7 +185,7 @@ impl Search<'_> {
         Ok(event)
     }
 
-    /// Has a damaged file set aside, and starts again on the rest of the index if that is possible.
+    /// Reports a damaged file to the shards, which set it aside, and restarts the search without it if possible.
     fn recover(&mut self, error: IndexError) -> Result<(), SearchError> {
         self.shards.iter().for_each(|shard| shard.report(&error));
         self.damaged_files += 1;

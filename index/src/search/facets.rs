@@ -1,4 +1,4 @@
-//! Sorts the values of a facet.
+//! Selects the most frequent or the newest values of a facet.
 
 use std::cmp::Ordering;
 

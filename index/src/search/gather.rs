@@ -78,7 +78,7 @@ pub enum Step {
     Done,
 }
 
-/// Merger of the results of all sources.
+/// Merges the results of all sources in rank order.
 #[derive(Debug)]
 pub struct Gather {
     sources: Vec<Source>,

@@ -98,7 +98,7 @@ impl From<RepositoryKey> for RankKey {
     }
 }
 
-/// First byte of an encoded key.
+/// Tags: the first byte of an encoded key gives its kind.
 const DOCUMENT: u8 = 1;
 const REPOSITORY: u8 = 2;
 

@@ -51,8 +51,8 @@ impl<'a> Matches<'a> {
         }
     }
 
-    /// Returns the end of the step that starts at `from`, and the end of the text that decides on all matches starting
-    /// in it. Returns `None` for the last step.
+    /// Returns the end of the step that starts at `from`, and how far the text must be read to find all matches that
+    /// start in the step. Returns `None` for the last step.
     fn step(&self, from: usize) -> Option<(usize, usize)> {
         let (step_end, text_end) = match self.longest {
             Some(longest) => {

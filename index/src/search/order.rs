@@ -80,7 +80,7 @@ impl Order {
         order
     }
 
-    /// Returns these candidates, by segment and document.
+    /// Orders the given candidates by segment and document.
     pub(crate) fn of(
         segments: &[SegmentCandidates],
         candidates: impl Iterator<Item = Candidate>,

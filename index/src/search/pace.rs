@@ -8,7 +8,7 @@ use super::workers::Workers;
 /// Number of steps between two checks of the clock: about a millisecond, as a step takes some nanoseconds.
 const STEPS_PER_CHECK: usize = 1 << 18;
 
-/// The limits of a search, and its share of the processors, as used by one thread.
+/// One thread's handle to the limits of a search and to its share of the processors.
 pub(crate) struct Pace<'a> {
     budget: &'a Budget,
     workers: Option<&'a Workers<'a>>,

@@ -70,7 +70,8 @@ impl Pager {
         })
     }
 
-    /// Returns the next event, or `None` at the end of the page. Without `turn`, it waits for one if there is work.
+    /// Returns the next event, or `None` at the end of the page. If `turn` is `None` and there is work, this waits for
+    /// a turn.
     pub(super) fn next<'a>(
         &mut self,
         running: Running<'a>,
@@ -177,7 +178,7 @@ impl Pager {
         self.phase = Phase::Writing(Pending::default());
     }
 
-    /// Leaves time that the search has waited for its caller out of its deadline and its steps.
+    /// Excludes time spent waiting for the caller from the deadline and from the step times.
     pub(super) fn exclude(&mut self, running: Running, waited: Duration) {
         running.budget.extend(waited);
         self.report.steps.exclude(waited);

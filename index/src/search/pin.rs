@@ -44,7 +44,8 @@ fn at_current_states(shards: Vec<Arc<Shard>>, count: u32, request: &SearchReques
     let current = if is_of_history(request) { Shard::commit_view } else { Shard::snapshot };
     let snapshots: Vec<_> = shards.iter().map(|shard| current(shard)).collect();
     let states = shards.iter().zip(&snapshots);
-    // The windows of a shared query are small anyway, and its cursors may go to a node of an earlier release.
+    // A query that several searches share keeps doubling its windows: they are small anyway, and a node of an earlier
+    // release may receive its cursors.
     let doubles = request.share > 1 || is_of_history(request);
     let growth = if doubles { Growth::Double } else { Growth::Quarter };
     let cursor = Cursor {
@@ -111,8 +112,8 @@ fn is_of_history(request: &SearchRequest) -> bool {
     history_kind(&request.query).is_some()
 }
 
-/// Returns whether a search for this request in `count` shards made the cursor. A version that cannot search the
-/// history, and so searches the code for the same query, makes another one.
+/// Returns whether a search for this request in `count` shards made the cursor. This is false for the cursor of an
+/// earlier version that ran a history query as a code search.
 pub fn is_cursor_of(cursor: &str, request: &SearchRequest, count: u32) -> bool {
     Cursor::decode(cursor).is_some_and(|cursor| growth_of(&cursor, request, count).is_some())
 }

@@ -165,7 +165,8 @@ impl Verifier<'_> {
         self.query.wording.joined.iter().map(of_run).fold(0.0, f32::max)
     }
 
-    /// Returns whether a definition's name consists of these words in a row, or `None` if it does not contain them.
+    /// Returns `Some(true)` if a definition's name consists of these words in a row, `Some(false)` if it contains them
+    /// and more, and `None` otherwise.
     fn joins(&self, joined: &Joined, symbol: &StoredSymbol) -> Option<bool> {
         let end = symbol.start + symbol.length;
         let mut at = symbol.start;

@@ -24,7 +24,7 @@ use crate::query::tree::{ResultType, Select};
 use crate::shard::Snapshot;
 use crate::symbols::SymbolKind;
 
-/// Digits of a commit's id that stand for it among the branches of a result.
+/// Number of digits of a commit id that is listed among the branches of a result.
 const ABBREVIATED_COMMIT: usize = 12;
 
 #[derive(Clone, Copy)]

@@ -26,7 +26,7 @@ impl Steps {
         self.last = now;
     }
 
-    /// Leaves time that the search has waited for its caller out of the current step.
+    /// Excludes time spent waiting for the caller from the current step.
     pub(super) fn exclude(&mut self, waited: Duration) {
         self.last += waited;
     }

@@ -1,4 +1,4 @@
-//! The part of a response besides its results, such as counts and facets, and how it is merged across searches.
+//! Merges the counts, facets, alerts and skip reasons of several searches into those of one response.
 
 use std::collections::HashMap;
 use std::time::Duration;

@@ -173,7 +173,7 @@ mod tests {
         let order = served(&[1, 2, 0], |turns, turn| {
             assert!(turns.spare().is_none());
             turns.pass(0);
-            // The third search arrived before this pass and is of the same caller, so it was served as well.
+            // The third search has the same caller and arrived before `pass`, so it was served as well.
             assert!(!turns.is_wanted());
             drop(turn);
         });

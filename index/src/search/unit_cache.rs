@@ -16,7 +16,6 @@ const MOST: usize = 128;
 pub(crate) struct UnitCache(Mutex<HashMap<Key, Arc<Vec<u8>>>>);
 
 impl UnitCache {
-    /// Keeps the text of a unit, unless the maximum is reached.
     pub(super) fn keep(&self, unit: Key, text: &Arc<Vec<u8>>) {
         let mut kept = self.0.lock();
         if kept.len() < MOST {

@@ -1,5 +1,5 @@
-//! The sizes of windows. A cursor names a window only by its start, so a change of these rules must also change the
-//! hash in cursors.
+//! Decides how many bytes and candidates each window has. A cursor names a window only by its start, so a change of
+//! these rules must also change the hash in cursors.
 
 use super::compile::Compiled;
 
@@ -7,7 +7,7 @@ use super::compile::Compiled;
 /// best results of a common word, and small enough to take a few milliseconds. Searches that share the work on a query
 /// divide it among them.
 const FIRST_BYTES: u64 = 1 << 20;
-/// Minimum content of the first window of each of these searches, in bytes.
+/// Lower bound for one search's share of `FIRST_BYTES`.
 const MIN_FIRST_BYTES: u64 = 64 << 10;
 /// Maximum content of each later window, in bytes, divided likewise.
 const LATER_BYTES: u64 = 16 << 20;

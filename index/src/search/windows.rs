@@ -38,15 +38,15 @@ pub(crate) struct Places(Vec<Taken>);
 
 /// Results that a page takes from one window.
 struct Taken {
-    /// Index on the page of the first of them.
+    /// Page index of the first result taken.
     first: usize,
     /// Number of candidates before the window.
     window: u64,
     /// Number of the window's results that earlier pages have.
     skipped: u64,
-    /// Index on the page after the last of them.
+    /// Page index after the last result taken.
     end: usize,
-    /// Cursor position after the last of them.
+    /// Cursor position after the last result taken.
     after: (u64, u64),
 }
 
@@ -80,7 +80,6 @@ pub(crate) struct Windows {
 }
 
 impl Windows {
-    /// Starts at the cursor, with nothing verified.
     pub(crate) fn new(
         running: Running,
         mut order: Order,

@@ -165,13 +165,13 @@ impl Wording {
 }
 
 /// Returns the words of a query as they were typed, if it consists only of words and qualifiers. The atoms do not
-/// suffice for this, as a word that another word contains has no atom.
+/// suffice, since simplification drops a word that is a substring of another.
 fn phrase(query: &str) -> Option<String> {
     let is_qualifier = |word: &&str| {
         let Some((name, value)) = word.trim_start_matches('-').split_once(':') else {
             return false;
         };
-        // `std::io` is a name and no qualifier.
+        // `std::io` is a name, not a qualifier.
         let is_name = value.starts_with(':');
         !is_name && !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_lowercase())
     };

@@ -21,16 +21,16 @@ pub(crate) struct Workers<'a> {
     turns: &'a Turns,
     /// Number of the caller ([`SearchRequest::caller`](super::SearchRequest::caller)).
     caller: u64,
-    /// Start of its current turn.
+    /// Start of the search's current turn.
     since: Mutex<Instant>,
     /// Whether the search's own thread holds a processor while it only waits for the other threads.
     is_idle: AtomicBool,
 }
 
-/// Guard for the time in which the search's own thread waits for the others. It has a processor again after the drop.
+/// Guard for the time in which the search's own thread waits for the others. Dropping it reacquires a processor.
 struct Idle<'a>(&'a Workers<'a>);
 
-/// Items that no thread has taken yet, and the results of the others.
+/// The items that no thread has taken yet, and the results so far.
 struct Work<T, R> {
     left: std::vec::IntoIter<T>,
     taken: usize,
@@ -63,7 +63,7 @@ impl<'a> Workers<'a> {
         let threads = self.pool.current_num_threads();
         let work = Mutex::new(Work { left: items.into_iter(), taken: 0, made: Vec::new() });
         let lock = || work.lock();
-        // Makes the next items. Returns whether there were any.
+        // Processes the next batch of items. Returns `false` if none was left.
         let step = |state: &mut S| {
             let mut work = lock();
             let share = work.left.len() / (2 * MOST_AT_ONCE * threads);
@@ -239,7 +239,7 @@ mod tests {
         });
     }
 
-    /// Each search has more items than there are processors. They take until `is_over`, and give way.
+    /// Each long search has more items than there are processors. Each item runs until `is_over` and keeps giving way.
     #[test]
     fn a_short_search_does_not_wait_for_the_end_of_long_items() {
         for processors in [1, 2, 3] {

@@ -1,6 +1,6 @@
 //! Splits contents into units and compresses them.
 //!
-//! A unit has at most 16 KiB, ends at a line end, and is compressed separately, so that a match only takes the units
+//! A unit has at most 16 KiB, ends at a line end, and is compressed separately, so that a match only needs the units
 //! that it touches. Small contents share a unit. A line that is longer than a unit is cut between two characters. Its
 //! blob is then marked, since a match may span units.
 

@@ -208,8 +208,8 @@ impl Builder<'_> {
         let mut described = Described::default();
         let mut buffer = Vec::new();
         while let Some(batch) = shared.batches.get(shared.next.fetch_add(1, Ordering::Relaxed)) {
-            // All texts of a unit belong to the same repositories. Which ones share a unit must not depend on other
-            // threads.
+            // All texts of a unit belong to the same repositories. The grouping of texts into units must not depend on
+            // thread scheduling.
             let mut owners = None;
             for content in &shared.order[batch.clone()] {
                 if shared.stop.load(Ordering::Relaxed) {
@@ -444,8 +444,8 @@ pub(crate) fn named_encoding(entry: &FileEntry) -> Option<Encoding> {
 }
 
 /// Returns a code for the entry's kind and the attributes that the repository sets for the path. A changed code means
-/// that the document must be indexed again. Of the language, the code only has whether one is set. 0 stands for a file
-/// without attributes.
+/// that the document must be indexed again. The code records whether a language is set, but not which. 0 stands for a
+/// file without attributes.
 pub(crate) fn attribute_code(entry: &FileEntry) -> u8 {
     let attributes = &entry.attributes;
     let digit = |value: Option<bool>| value.map_or(0u8, |value| 1 + u8::from(value));

@@ -13,7 +13,7 @@ use lz4_sys::{LZ4_compress_default, LZ4_compressBound};
 
 use crate::IndexError;
 
-/// `docs/decisions/0002` has the measurements.
+/// LZ4 HC compression level. `docs/decisions/0002` has the measurements.
 const LEVEL: c_int = 3;
 
 // From lz4.h and lz4hc.h, all of them stable since 1.10.0, which `lz4-sys` builds.
@@ -64,7 +64,7 @@ impl Drop for Stream {
 
 pub(crate) struct Compressor<'a> {
     working: Stream,
-    /// Has a pointer to `_bytes`.
+    /// The stream points into `_bytes`, which must outlive it.
     dictionary: Option<Stream>,
     _bytes: &'a [u8],
     buffer: Vec<u8>,

@@ -377,8 +377,8 @@ impl<'a> View<'a> {
         &self.paths[before(documents.start)..before(documents.end)]
     }
 
-    /// Returns the content id of a blob. After a merge of both lengths, short ids are padded with zeros. No long id
-    /// ends in twelve zero bytes.
+    /// Returns the content id of a blob. A segment that has both SHA-1 and longer ids pads the SHA-1 ids with zeros. A
+    /// long id is assumed never to end in twelve zero bytes.
     pub(crate) fn content_id(&self, blob: u32) -> Result<ContentId, IndexError> {
         let bytes = usize::from(self.segment.meta.id_bytes);
         let mut raw = &self.ids[blob as usize * bytes..][..bytes];

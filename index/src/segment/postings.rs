@@ -110,7 +110,7 @@ fn unnamed_file(folder: &Path) -> std::io::Result<File> {
             .write(true)
             .custom_flags(libc::O_TMPFILE)
             .open(folder);
-        // Some file systems do not support this. Unlinking a named file at once has the same effect.
+        // Some file systems do not support unnamed files. Unlinking a named file at once has the same effect.
         if unnamed.is_ok() {
             return unnamed;
         }

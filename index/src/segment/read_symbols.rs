@@ -53,7 +53,7 @@ impl SymbolReader<'_> {
             }
             let blobs = batches[number].clone().map(|blob| self.blob(blob, extractor, content));
             let blobs = blobs.collect::<Result<Vec<_>, _>>();
-            // Starts before this batch, to include the pages at the borders between batches.
+            // The released range starts before this batch, to include the pages that neighbouring batches share.
             self.view.release_blobs(batches[number.saturating_sub(4)].start..batches[number].end);
             blobs
         };

@@ -54,7 +54,7 @@ impl Record for Sieve {
 pub(crate) struct SieveBuilder {
     unit: Box<[u64; WORDS]>,
     ended: Vec<u64>,
-    /// A buffer for reuse.
+    /// Scratch buffer of `add_fours`.
     with_upper_case: Vec<[u8; 4]>,
 }
 

@@ -1,4 +1,4 @@
-//! The source of texts for a new segment.
+//! Reads the texts of a new segment from a repository, or from the segments that are merged.
 
 use std::collections::HashMap;
 

@@ -275,7 +275,7 @@ impl Record for Encoded {
 const UNDECIDED: u8 = u8::MAX;
 
 impl Encoded {
-    /// Creates the record of a content that was read by earlier rules, and may give another text now.
+    /// Creates the record of a content that an earlier version decoded, and that this version may decode differently.
     pub(crate) fn undecided() -> Self {
         Self { blob: 0, encoding: UNDECIDED, named: 0 }
     }
@@ -362,7 +362,7 @@ impl<'a, R: Record> Table<'a, R> {
         (self.bytes.len() / R::BYTES) as u32
     }
 
-    /// Returns a record.
+    /// Returns the record at an index.
     ///
     /// # Panics
     /// If `at` is out of range. Indexes in records are valid, as the checksums of their pages were checked.

@@ -1,4 +1,4 @@
-//! The documents with text in each unit.
+//! Maps each unit to the documents with text in it.
 
 use super::View;
 

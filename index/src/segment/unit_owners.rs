@@ -1,4 +1,4 @@
-//! The repositories with text in each unit.
+//! Maps each unit to the repositories with text in it, so that searches can skip hidden ones.
 
 use super::View;
 use crate::bits::Bits;

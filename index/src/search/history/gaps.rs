@@ -1,4 +1,4 @@
-//! Says which parts of the history a search could not cover.
+//! Reports which parts of the history a search could not cover.
 
 use crate::commit::file_path;
 use crate::query::dates::day;

@@ -13,7 +13,7 @@ use crate::segment::symbols::folded_name;
 use crate::segment::tables::PATH_BLOCK;
 use crate::trigram::gram;
 
-/// The index's data on a question's terms in one segment.
+/// Where the terms of a question may occur in one segment.
 pub(super) struct Lookup<'a> {
     pub(super) segment: &'a SegmentCandidates<'a>,
     /// The documents that the caller may see and that pass the filters. Nothing else is counted.

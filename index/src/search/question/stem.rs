@@ -3,7 +3,7 @@
 /// Length of the longest ending in [`shortest_stem`].
 const LONGEST_ENDING: usize = 9;
 
-/// Returns the minimum length of a stem before this ending, or `None` if it is no ending.
+/// Returns the minimum length of a stem before this ending, or `None` if the ending is unknown.
 fn shortest_stem(ending: &[u8]) -> Option<usize> {
     match ending {
         b"s" | b"e" | b"es" | b"ed" | b"ing" | b"ings" | b"y" | b"ies" | b"ied" => Some(3),
@@ -26,7 +26,7 @@ pub(super) fn stem_length(word: &[u8]) -> usize {
     }
     let is_stem = |length: &usize| {
         let (stem, ending) = word.split_at(*length);
-        // `class`, `status` and `analysis` are no plurals.
+        // `class`, `status` and `analysis` are not plurals.
         let is_singular = ending == b"s" && matches!(stem.last(), Some(b's' | b'u' | b'i'));
         let has_vowel = stem.iter().any(|letter| b"aeiouy".contains(letter));
         shortest_stem(ending).is_some_and(|shortest| *length >= shortest)

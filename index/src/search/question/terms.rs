@@ -34,7 +34,7 @@ const GENERIC_STEMS: &str = "bas cod cor defin function get handl implement impl
 /// Terms as a set: one bit for each, by its index.
 pub(super) type TermSet = u32;
 
-/// A word of the question, or a part of an identifier in it, that is no stop word.
+/// A word of the question, or a part of an identifier in it, other than a stop word.
 pub(super) struct Term {
     /// The word, with case folded.
     pub(super) word: String,

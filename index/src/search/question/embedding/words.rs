@@ -4,7 +4,7 @@
 const MAX_LETTERS: usize = 12;
 const LETTER_BITS: usize = 5;
 
-/// The first letters of a word without their case, from the highest used bit on. It is never 0.
+/// The first letters of a word, case-folded and packed with the first letter in the highest bits. It is never 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Word(pub(super) u64);
 
