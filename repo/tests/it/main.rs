@@ -23,6 +23,7 @@ mod manager;
 mod mirrors;
 mod paging;
 mod partitions;
+mod parts;
 mod postgres;
 mod proxy;
 mod read_replicas;
