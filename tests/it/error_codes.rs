@@ -3,14 +3,20 @@
 use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};
-use crate::harness::{ApiHost, Git, Request, Server, ServerOptions};
+use crate::harness::{ApiHost, Git, Reply, Request, Server, ServerOptions};
 
 const NONE: &str = "01900000-0000-7000-8000-000000000000";
 
 /// Method, target, body, status and code.
 type Case = (&'static str, String, Value, u16, &'static str);
 
-fn check(cases: Vec<Case>, send: impl Fn(Request) -> crate::harness::Reply) {
+#[track_caller]
+pub fn assert_advice(reply: &Reply, status: u16, code: &str, advice: &str) {
+    let problem = reply.assert_problem(status, code);
+    assert!(problem["detail"].as_str().unwrap().contains(advice), "not `{advice}`: {problem}");
+}
+
+fn check(cases: Vec<Case>, send: impl Fn(Request) -> Reply) {
     for (method, target, body, status, code) in cases {
         let mut request = Request::new(method, &target);
         if !body.is_null() {
@@ -81,6 +87,45 @@ fn a_server_with_access_control_names_what_is_wrong() {
         .header("Host", "localhost:port")
         .send(guarded.server.address)
         .assert_problem(400, "no-public-url");
+}
+
+#[test]
+fn a_refused_change_says_what_to_do() {
+    let guarded = Guarded::start();
+    let send = |method: &str, target: &str, body: &Value| {
+        signed(method, target, ADMINISTRATOR).json(body).send(guarded.server.address)
+    };
+    let add_credential = |secret: &str| {
+        let body = json!({"prefix": "git.example.com/team", "secret": {"value": secret}});
+        send("POST", "/api/v1/credentials", &body)
+    };
+    assert_advice(&add_credential("one\ntwo"), 400, "invalid-credential", "expected a password");
+    assert_eq!(add_credential("one").status, 201);
+    assert_advice(&add_credential("two"), 409, "credential-exists", "aeterna credential rotate");
+
+    let policy = r#"permit (principal in Aeterna::Role::"auditor", action, resource);"#;
+    let outdated = json!({"documents": {"own.cedar": policy}, "replaces": 99});
+    let reply = send("PUT", "/api/v1/policies", &outdated);
+    assert_advice(&reply, 409, "policy-conflict", "read them again");
+
+    let form = Request::new("POST", "/sign-in").body("application/x-www-form-urlencoded", b"to=/");
+    assert_advice(&form.send(guarded.server.address), 422, "invalid-form", "missing field `token`");
+}
+
+#[test]
+fn a_refused_query_says_how_to_correct_it() {
+    let git = Git::with_files("shop", &[("a.txt", b"needle\n")]);
+    let server = Server::start();
+    server.add(&git.url());
+    let deep = format!("{}x", "NOT ".repeat(200));
+    for (query, code, advice) in [
+        (deep.as_str(), "query-too-deep", "put them in quotes"),
+        (r"/(\w{900}){900}/", "regex-too-large", "lower its repetition counts"),
+        ("needle -case:auto", "misplaced", "write `case:yes` or `case:no`"),
+        ("patterntype:regexp foo(", "unparseable", "escape it with a backslash"),
+    ] {
+        assert_advice(&server.search(query, "&mode=exact"), 400, code, advice);
+    }
 }
 
 #[test]

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::{PATIENCE, SOON, found, repositories};
+use crate::error_codes::assert_advice;
 use crate::harness::{Cluster, Git, Ran, Request, aeterna, request_without_end};
 
 const QUERY: &str = "haystack count:all";
@@ -118,6 +119,13 @@ fn shards_are_moved_pinned_and_balanced() {
     refused(&move_to("5", "node-3"), "node-3");
     refused(&code_search(&cluster, 0, &["node", "drain", "../node-1"]), "there is no node");
     refused(&code_search(&cluster, 0, &["node", "remove", "node-2"]), "alive");
+    let shard = cluster.get(0, "/api/v1/cluster/shards/12");
+    assert_advice(&shard, 404, "no-such-shard", "the cluster has 12");
+    let remove = |node: &str| {
+        Request::new("DELETE", &format!("/api/v1/cluster/nodes/{node}")).send(cluster.nodes[0].http)
+    };
+    assert_advice(&remove("node-9"), 404, "no-such-node", "there are: node-1");
+    assert_advice(&remove("node-2"), 409, "node-alive", "stop it first");
     assert_eq!(cluster.status(0)["mapVersion"], version, "what was refused has changed the map");
 }
 
