@@ -8,14 +8,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use aeterna_cluster::name::{Epoch, ShardId};
-use aeterna_cluster::supervisor::{HostError, HostedShard, HostedState, ShardHost};
+use aeterna_host::LocalShards;
 use aeterna_repo::catalog::Fence;
 use aeterna_repo::cold_storage::ColdStorage;
 use aeterna_repo::shards::{
-    self, Exchange, ShardBackend, ShardEvent, ShardHandle, ShardPaths, ShardState, Shards,
+    self, Exchange, ShardBackend, ShardEvent, ShardHandle, ShardPaths, ShardStatus, Shards,
 };
-use aeterna_repo::{ClusterShards, ManagerError, catalog};
+use aeterna_repo::{Activated, ClusterShards, ManagerError, catalog};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use tokio::time::timeout;
@@ -378,62 +377,41 @@ impl Drop for InFlight<'_> {
     }
 }
 
-fn host_error(shard: ShardId, epoch: Epoch, error: &ManagerError) -> HostError {
-    match error.is_fenced() {
-        true => HostError::Fenced { shard, by: epoch.next() },
-        false => HostError::Failed(error.to_string()),
-    }
-}
-
 #[async_trait]
-impl ShardHost for Host {
-    async fn activate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
+impl LocalShards for Host {
+    async fn activate(&self, shard: u32, epoch: u64) -> Result<Activated, ManagerError> {
         let quiet = Arc::new(|_, _| {});
-
-        match shards::activate(&*self.indexes, &self.shards, (shard.0, epoch.0), quiet).await {
-            Ok(activated) if activated.awaits_catalog => {
-                Err(HostError::Waits("for the database to answer".to_owned()))
-            }
-            Ok(_) => Ok(()),
-            Err(error) => {
-                self.indexes.log(|| format!("shard {shard} cannot be taken over: {error}"));
-                Err(host_error(shard, epoch, &error))
-            }
-        }
+        let activated = shards::activate(&*self.indexes, &self.shards, (shard, epoch), quiet).await;
+        activated.inspect_err(|error| {
+            self.indexes.log(|| format!("shard {shard} cannot be taken over: {error}"));
+        })
     }
 
-    async fn replicate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
+    async fn replicate(&self, shard: u32, epoch: u64) -> Result<(), ManagerError> {
         let quiet = Arc::new(|_, _| {});
-
-        let replicated =
-            shards::replicate(&*self.indexes, &self.shards, (shard.0, epoch.0), quiet).await;
-        replicated.map_err(|error| HostError::Failed(error.to_string()))
+        shards::replicate(&*self.indexes, &self.shards, (shard, epoch), quiet).await
     }
 
-    async fn hand_over(&self, shard: ShardId) -> Result<(), HostError> {
-        let handed_over = shards::hand_over(&*self.indexes, &self.shards, shard.0).await;
-        handed_over.map_err(|error| HostError::Failed(error.to_string()))
+    async fn hand_over(&self, shard: u32) -> Result<(), ManagerError> {
+        shards::hand_over(&*self.indexes, &self.shards, shard).await
     }
 
-    async fn release(&self, shard: ShardId, upload: bool) -> Result<(), HostError> {
-        let released = shards::release(&*self.indexes, &self.shards, shard.0, upload).await;
-        released.map_err(|error| HostError::Failed(error.to_string()))
+    async fn release(&self, shard: u32, upload: bool) -> Result<(), ManagerError> {
+        shards::release(&*self.indexes, &self.shards, shard, upload).await
     }
 
-    fn held(&self) -> Vec<HostedShard> {
-        let held = self.shards.all_held().into_iter().map(|held| HostedShard {
-            shard: ShardId(held.shard),
-            epoch: Epoch(held.epoch),
-            state: match held.state() {
-                ShardState::Restoring { .. } => HostedState::Opening,
-                ShardState::Serving => HostedState::Serving,
-                ShardState::HandedOver => HostedState::HandedOver,
-                ShardState::Replica => HostedState::Replica,
-                ShardState::Releasing => HostedState::Closing,
-                ShardState::Failed { .. } => HostedState::Failed,
-            },
+    fn states(&self) -> Vec<ShardStatus> {
+        let states = self.shards.all_held().into_iter().map(|held| ShardStatus {
+            shard: held.shard,
+            epoch: held.epoch,
+            state: held.state(),
             bytes: 100 * self.indexes.documents(held.shard).len() as u64,
+            generation: 0,
+            uploaded_generation: None,
+            upload_waits_ms: None,
+            upload_error: None,
+            following: None,
         });
-        held.collect()
+        states.collect()
     }
 }

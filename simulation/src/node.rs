@@ -181,7 +181,7 @@ pub async fn run(setup: Setup, begun: Arc<Mutex<Option<RunningNode>>>) {
         Parts {
             consensus: Arc::clone(&consensus) as _,
             membership,
-            host: Arc::clone(&host) as _,
+            host: aeterna_host::shard_host(Arc::clone(&host) as _),
             peers: peers as _,
             router: Arc::clone(&router),
         },

@@ -1,11 +1,10 @@
-//! Connects the cluster's supervisor with the shards in this node's `RepoManager`.
+//! Runs the supervisor's shard operations on this node's `RepoManager`, and counts restores in the metrics.
 
 use std::sync::Arc;
 use std::time::Instant;
 
-use aeterna_cluster::name::{Epoch, ShardId};
-use aeterna_cluster::supervisor::{HostError, HostedShard, HostedState, ShardHost};
-use aeterna_repo::{ManagerError, RepoManager, ShardSource, ShardState};
+use aeterna_host::LocalShards;
+use aeterna_repo::{Activated, ManagerError, RepoManager, ShardSource, ShardStatus};
 use async_trait::async_trait;
 
 use super::metrics::ClusterMetrics;
@@ -21,15 +20,6 @@ impl Host {
     }
 }
 
-fn host_error(shard: ShardId, epoch: Epoch, error: &ManagerError) -> HostError {
-    match error.is_fenced() {
-        // A later epoch exists, but its number is unknown until the next shard map arrives. Assume
-        // the next epoch.
-        true => HostError::Fenced { shard, by: epoch.next() },
-        false => HostError::Failed(error.to_string()),
-    }
-}
-
 fn source(source: ShardSource) -> &'static str {
     match source {
         ShardSource::Local => "local",
@@ -39,61 +29,33 @@ fn source(source: ShardSource) -> &'static str {
 }
 
 #[async_trait]
-impl ShardHost for Host {
-    async fn activate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
+impl LocalShards for Host {
+    async fn activate(&self, shard: u32, epoch: u64) -> Result<Activated, ManagerError> {
         let started = Instant::now();
         let quiet = Arc::new(|_, _| {});
-        let activated = self.manager.activate_shard(shard.0, epoch.0, quiet).await;
-        match activated {
-            Ok(activated) => {
-                // A shard that waits for the catalog is activated again later. Its restore must be
-                // counted only once.
-                if !activated.awaits_catalog || activated.bytes > 0 {
-                    let source = source(activated.source);
-                    self.metrics.restored(source, activated.bytes, started.elapsed());
-                }
-                match activated.awaits_catalog {
-                    true => Err(HostError::Waits("for the database to answer".to_owned())),
-                    false => Ok(()),
-                }
-            }
-            Err(error) => {
-                self.metrics.restore_failed();
-                Err(host_error(shard, epoch, &error))
-            }
+        let activated = self.manager.activate_shard(shard, epoch, quiet).await;
+        let activated = activated.inspect_err(|_| self.metrics.restore_failed())?;
+        // A shard that waits for the catalog is activated again later. Its restore must be counted only once.
+        if !activated.awaits_catalog || activated.bytes > 0 {
+            self.metrics.restored(source(activated.source), activated.bytes, started.elapsed());
         }
+        Ok(activated)
     }
 
-    async fn replicate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
+    async fn replicate(&self, shard: u32, epoch: u64) -> Result<(), ManagerError> {
         let quiet = Arc::new(|_, _| {});
-        let replicated = self.manager.replicate_shard(shard.0, epoch.0, quiet).await;
-        replicated.map_err(|error| HostError::Failed(error.to_string()))
+        self.manager.replicate_shard(shard, epoch, quiet).await
     }
 
-    async fn hand_over(&self, shard: ShardId) -> Result<(), HostError> {
-        let handed_over = self.manager.hand_over_shard(shard.0).await;
-        handed_over.map_err(|error| HostError::Failed(error.to_string()))
+    async fn hand_over(&self, shard: u32) -> Result<(), ManagerError> {
+        self.manager.hand_over_shard(shard).await
     }
 
-    async fn release(&self, shard: ShardId, upload: bool) -> Result<(), HostError> {
-        let released = self.manager.release_shard(shard.0, upload).await;
-        released.map_err(|error| HostError::Failed(error.to_string()))
+    async fn release(&self, shard: u32, upload: bool) -> Result<(), ManagerError> {
+        self.manager.release_shard(shard, upload).await
     }
 
-    fn held(&self) -> Vec<HostedShard> {
-        let held = self.manager.shard_states().into_iter().map(|held| HostedShard {
-            shard: ShardId(held.shard),
-            epoch: Epoch(held.epoch),
-            state: match held.state {
-                ShardState::Restoring { .. } => HostedState::Opening,
-                ShardState::Serving => HostedState::Serving,
-                ShardState::HandedOver => HostedState::HandedOver,
-                ShardState::Replica => HostedState::Replica,
-                ShardState::Releasing => HostedState::Closing,
-                ShardState::Failed { .. } => HostedState::Failed,
-            },
-            bytes: held.bytes,
-        });
-        held.collect()
+    fn states(&self) -> Vec<ShardStatus> {
+        self.manager.shard_states()
     }
 }

@@ -144,7 +144,7 @@ impl Opening {
         let parts = SupervisorParts {
             consensus: Arc::clone(&consensus) as _,
             membership: adapter,
-            host: Arc::new(host),
+            host: aeterna_host::shard_host(Arc::new(host)),
             peers: Arc::clone(&peers) as _,
             router: Arc::clone(&router),
         };

@@ -1,0 +1,81 @@
+//! Adapts the shards of `aeterna_repo` to the [`ShardHost`] that the cluster's supervisor drives.
+//!
+//! This is a crate of its own because those two must not use each other, and because the simulation must run the same
+//! adapter as a node.
+
+use std::sync::Arc;
+
+use aeterna_cluster::name::{Epoch, ShardId};
+use aeterna_cluster::supervisor::{HostError, HostedShard, HostedState, ShardHost};
+use aeterna_repo::{Activated, ManagerError, ShardState, ShardStatus};
+use async_trait::async_trait;
+
+/// The operations of [`aeterna_repo::shards`] on one node's disk. A node runs them on real indexes, and the simulation
+/// on models of them.
+#[async_trait]
+pub trait LocalShards: Send + Sync + 'static {
+    async fn activate(&self, shard: u32, epoch: u64) -> Result<Activated, ManagerError>;
+
+    async fn replicate(&self, shard: u32, epoch: u64) -> Result<(), ManagerError>;
+
+    async fn hand_over(&self, shard: u32) -> Result<(), ManagerError>;
+
+    async fn release(&self, shard: u32, upload: bool) -> Result<(), ManagerError>;
+
+    /// The adapter reads only the number, epoch, state and size of each shard.
+    fn states(&self) -> Vec<ShardStatus>;
+}
+
+pub fn shard_host(shards: Arc<dyn LocalShards>) -> Arc<dyn ShardHost> {
+    Arc::new(Adapter(shards))
+}
+
+struct Adapter(Arc<dyn LocalShards>);
+
+fn failed(error: ManagerError) -> HostError {
+    HostError::Failed(error.to_string())
+}
+
+#[async_trait]
+impl ShardHost for Adapter {
+    async fn activate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
+        match self.0.activate(shard.0, epoch.0).await {
+            Ok(activated) if activated.awaits_catalog => {
+                Err(HostError::Waits("for the database to answer".to_owned()))
+            }
+            Ok(_) => Ok(()),
+            // A later epoch exists, but its number is unknown until the next shard map arrives. Assume the next epoch.
+            Err(error) if error.is_fenced() => Err(HostError::Fenced { shard, by: epoch.next() }),
+            Err(error) => Err(failed(error)),
+        }
+    }
+
+    async fn replicate(&self, shard: ShardId, epoch: Epoch) -> Result<(), HostError> {
+        self.0.replicate(shard.0, epoch.0).await.map_err(failed)
+    }
+
+    async fn hand_over(&self, shard: ShardId) -> Result<(), HostError> {
+        self.0.hand_over(shard.0).await.map_err(failed)
+    }
+
+    async fn release(&self, shard: ShardId, upload: bool) -> Result<(), HostError> {
+        self.0.release(shard.0, upload).await.map_err(failed)
+    }
+
+    fn held(&self) -> Vec<HostedShard> {
+        let held = self.0.states().into_iter().map(|held| HostedShard {
+            shard: ShardId(held.shard),
+            epoch: Epoch(held.epoch),
+            state: match held.state {
+                ShardState::Restoring { .. } => HostedState::Opening,
+                ShardState::Serving => HostedState::Serving,
+                ShardState::HandedOver => HostedState::HandedOver,
+                ShardState::Replica => HostedState::Replica,
+                ShardState::Releasing => HostedState::Closing,
+                ShardState::Failed { .. } => HostedState::Failed,
+            },
+            bytes: held.bytes,
+        });
+        held.collect()
+    }
+}
