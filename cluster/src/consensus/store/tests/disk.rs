@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use aeterna_testkit::Random;
 use redb::StorageBackend;
 
 use super::super::Store;
@@ -69,19 +70,15 @@ impl Disk {
     }
 
     /// Returns the content after a loss of power. Each unsynced write is lost, torn or kept.
-    pub fn after_loss(&self, mut seed: u64) -> Vec<u8> {
+    pub fn after_loss(&self, seed: u64) -> Vec<u8> {
         let mut image = self.durable.clone();
-        let mut next = || {
-            // Knuth's multiplier (TAOCP 2, 3.3.4). Only the upper bits are random enough.
-            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            seed >> 33
-        };
+        let mut random = Random::new(seed);
         for write in &self.pending {
-            match (next() % 3, write) {
+            match (random.below(3), write) {
                 (0, _) => {}
                 (1, Write::Bytes { at, bytes }) => {
                     for (number, sector) in bytes.chunks(SECTOR).enumerate() {
-                        if next() % 2 == 0 {
+                        if random.once_in(2) {
                             let at = at + number * SECTOR;
                             apply(&mut image, &Write::Bytes { at, bytes: sector.to_vec() });
                         }
