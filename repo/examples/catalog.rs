@@ -85,7 +85,6 @@ async fn start(url: &str) {
     manager.shutdown().await;
 }
 
-/// Inserts the rows of indexed repositories.
 async fn fill(url: &str) {
     let pool = PgPool::connect(url).await.unwrap();
     for statement in [

@@ -240,7 +240,6 @@ pub struct GitConfig {
     pub allow_http: bool,
     pub allow_loopback_http: bool,
     pub ssh_program: PathBuf,
-    /// Program that writes and reads git bundles.
     pub git_program: PathBuf,
     pub bundle_timeout: Duration,
     pub fetch_timeout: Duration,

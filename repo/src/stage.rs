@@ -91,7 +91,6 @@ impl Stage {
         self == to || self.next().contains(&to)
     }
 
-    /// The state with the same name; `None` for stages without one.
     pub(crate) fn matching_state(self) -> Option<State> {
         self.as_str().parse().ok()
     }

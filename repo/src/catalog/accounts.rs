@@ -24,9 +24,9 @@ pub struct AccountSource {
     /// Empty while unknown.
     pub default_branch: String,
     pub issues: RepositoryId,
-    /// The owner, and the people whom the forge lists as readers.
+    /// Accounts of the repository's owner, and of the people whom the forge lists as readers.
     pub of_code: Vec<RepositoryId>,
-    /// Participants in the repository's issues.
+    /// Accounts of the participants in the repository's issues.
     pub of_issues: Vec<RepositoryId>,
 }
 

@@ -146,8 +146,8 @@ impl Catalog {
         Ok(all)
     }
 
-    /// Requests that a repository be archived. Does nothing unless the index or cold storage holds its content. Returns
-    /// the resulting stage, or `None` if the repository does not exist.
+    /// Requests that a repository be archived. Does nothing if neither the index nor cold storage holds its content.
+    /// Returns the resulting stage, or `None` if the repository does not exist.
     pub async fn request_archive(
         &self,
         id: RepositoryId,

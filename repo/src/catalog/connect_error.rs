@@ -16,7 +16,6 @@ const CACHE_TIME: Duration = Duration::from_secs(2);
 pub(super) struct ConnectErrorProbe(Mutex<Option<(Instant, String)>>);
 
 impl ConnectErrorProbe {
-    /// Tries to connect once more, to learn why connections fail.
     pub(super) async fn ask(&self, options: &PgConnectOptions) -> String {
         let mut last = self.0.lock().await;
         if let Some((at, reason)) = &*last

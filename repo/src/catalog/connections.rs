@@ -48,8 +48,8 @@ pub struct Connection {
     /// Time for which the forge's lists of readers stay valid, in milliseconds. Readers are the users who may find a
     /// repository.
     pub readers_last: Option<i64>,
-    /// Whether `readers_last` has passed. Nobody finds the private repositories until the forge
-    /// lists their readers again.
+    /// Whether the lists of readers have expired. Nobody finds the private repositories until the forge lists their
+    /// readers again.
     pub has_outdated_readers: bool,
 }
 
@@ -173,8 +173,8 @@ impl Catalog {
         .bind(now())
         .bind(&new.created_by)
         .bind(new.by_forge)
-        // Until every node knows that the forge controls access, new repositories would be visible
-        // to everyone.
+        // Delay the first poll until every node knows that the forge controls access. Repositories added earlier would
+        // be visible to everyone.
         .bind(if new.by_forge { now() + PROPAGATION_MILLIS } else { 0 })
         .bind(&new.server_path)
         .execute(pool)

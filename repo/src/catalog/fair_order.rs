@@ -22,7 +22,7 @@ impl JobSource {
     }
 }
 
-/// Remembers which tenants and hosts started a job last.
+/// Remembers when each tenant and host last started a job.
 #[derive(Debug, Default)]
 pub(crate) struct FairOrder {
     started: u64,

@@ -310,7 +310,6 @@ impl Catalog {
         Ok(reserved == 1)
     }
 
-    /// Returns a page of the repositories that still have to be updated to match their forge.
     pub async fn pending_connected(
         &self,
         after: Option<&PendingRepository>,

@@ -42,7 +42,7 @@ impl NodeStatus {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeRow {
-    /// Name of the node.
+    /// Name of the node, not the id of a shard.
     pub shard_id: String,
     /// Increases with each start of the node.
     pub generation: i64,

@@ -69,7 +69,6 @@ fn number(version: i64) -> u64 {
     u64::try_from(version).unwrap_or(0)
 }
 
-/// Converts a version number for the database, saturating at `i64::MAX`.
 fn stored(version: u64) -> i64 {
     i64::try_from(version).unwrap_or(i64::MAX)
 }

@@ -21,7 +21,7 @@ pub struct Readers {
     pub default_branches: HashMap<RepositoryId, String>,
     /// All repositories; empty unless a forge controls access to at least one.
     pub known: HashSet<RepositoryId>,
-    /// Login names of the only people who may find a repository.
+    /// For each restricted repository, the login names of the only people who may find it.
     pub of: HashMap<RepositoryId, Arc<HashSet<String>>>,
     pub accounts: Vec<AccountSource>,
 }

@@ -1,4 +1,4 @@
-//! Repositories and their indexed revisions.
+//! Adds, finds, lists and removes repositories, and records the results of their fetches and indexing runs.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -49,7 +49,6 @@ pub struct ListFilter {
 }
 
 impl ListFilter {
-    /// Returns the state to filter by: the state of `stage` if it is set, or else the filter's state.
     pub(crate) fn state_in(&self, stage: Option<Stage>) -> Option<State> {
         stage.map_or(self.state, Stage::matching_state)
     }

@@ -67,8 +67,8 @@ pub(super) fn archive_condition(stage: Stage) -> String {
     )
 }
 
-/// Reads the values that determine the stage of a repository, in a transaction; `None` if it does
-/// not exist.
+/// Reads the columns that determine a repository's stage, in a transaction. Yields `None` if the repository does not
+/// exist or was removed.
 macro_rules! staged {
     ($tx:ident, $id:expr) => {{
         let row: Option<(String, Option<String>, Option<i64>)> = sqlx::query_as(

@@ -109,7 +109,7 @@ impl ColdStorage {
             let read = &read;
             async move { (place, self.verify(place, depth, read).await) }
         });
-        // Each audit reads several files at a time.
+        // Each `verify` reads several files concurrently, so divide the limit on calls by that number.
         let at_once = (self.calls.limits.calls / self.calls.limits.files.max(1)).max(1);
         let mut looked = futures_util::stream::iter(looking).buffer_unordered(at_once);
         while let Some((place, verified)) = looked.next().await {

@@ -79,7 +79,7 @@ pub struct ColdFailure {
     pub reason: String,
 }
 
-/// Every caller retries within this time, so a failure that has not recurred for longer is considered over.
+/// A failure counts as over if it has not recurred for this long. Every caller retries sooner.
 const ONGOING_FOR: Duration = Duration::from_secs(150);
 
 #[derive(Clone, Debug)]

@@ -45,7 +45,7 @@ impl ColdCredentials {
             return Ok(false);
         }
         let listed = self.0.calls.list(CREDENTIALS, None).await?;
-        // Both times are from the store's clock.
+        // Measure ages from the new document's modification time, so that only the store's clock matters.
         let written =
             listed.iter().find(|(other, _)| *other == key).map(|(_, meta)| meta.last_modified);
         for (other, meta) in &listed {

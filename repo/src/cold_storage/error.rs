@@ -1,4 +1,4 @@
-//! Errors of cold storage.
+//! Errors of cold storage, which distinguish an unavailable store from lost data and from a shard that was taken over.
 
 use std::path::PathBuf;
 

@@ -8,9 +8,8 @@ use uuid::Uuid;
 use super::layout::{self, ManifestScope, Position};
 use super::{ColdError, ColdManifest, ColdStorage};
 
-/// Number of attempts to take over a shard while other writers interfere.
+/// Maximum number of attempts to write a fence, as another writer may take its position first.
 const MAX_ATTEMPTS: u32 = 5;
-/// Maximum number of manifests that [`ColdStorage::following`] reads in one call.
 const MANIFESTS_AT_ONCE: usize = 64;
 
 /// Permission to write a shard, until another writer takes it over.

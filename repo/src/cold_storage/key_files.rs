@@ -63,7 +63,6 @@ impl<C: Send + Sync + 'static> CredentialProvider for KeyFile<C> {
     }
 }
 
-/// Returns credentials from the builder's key file, if the builder has one.
 pub(super) fn google(
     builder: &GoogleCloudStorageBuilder,
 ) -> Result<Option<Provider<GcpCredential>>> {

@@ -12,7 +12,7 @@ use super::manifest::{ColdFile, ColdManifest};
 use super::upload::{LocalFile, ResumeState, Target};
 use super::{ColdError, ColdStorage};
 
-/// Number of attempts to find a free position while other writers interfere.
+/// Maximum number of attempts to write a manifest, as another writer may take its position first.
 const MAX_ATTEMPTS: u32 = 5;
 
 impl ColdStorage {

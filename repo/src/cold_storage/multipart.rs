@@ -1,4 +1,4 @@
-//! Uploads large objects in parts.
+//! Uploads large objects in parts, and resumes an interrupted upload if the store supports it.
 
 use std::collections::BTreeMap;
 use std::future::Future;

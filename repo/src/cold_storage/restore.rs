@@ -1,4 +1,4 @@
-//! Restores shards from cold storage.
+//! Downloads the files of a manifest into a folder, and verifies their checksums.
 
 use std::fs::{self, File};
 use std::io::Write;

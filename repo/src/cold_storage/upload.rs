@@ -1,4 +1,4 @@
-//! Uploads the index of a shard to cold storage.
+//! Uploads a shard's index incrementally: first the files that cold storage lacks, then a manifest.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

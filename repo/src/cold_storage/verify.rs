@@ -137,7 +137,6 @@ impl ColdStorage {
         Ok((newest, named))
     }
 
-    /// Reads files, and returns those that differ from what was uploaded.
     async fn verify_contents(
         &self,
         named: Vec<&ReferencedFile>,

@@ -114,7 +114,6 @@ mod tests {
 
     use super::*;
 
-    /// Sends a request through a guarded client that is configured with `proxies`.
     fn get(url: &str, proxies: &[&str]) -> (Refused, reqwest::Result<reqwest::blocking::Response>) {
         let refused = Refused::default();
         let proxies: Vec<String> = proxies.iter().map(|proxy| (*proxy).to_owned()).collect();
@@ -153,7 +152,8 @@ mod tests {
             "HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:1/\r\nContent-Length: 0\r\n\r\n",
         );
         let port = address.rsplit(':').next().unwrap();
-        // The proxy has the same name, so the first request is allowed as if the host were public.
+        // The guard allows a proxy's host name. Naming `localhost` as a proxy lets the first request through, so that
+        // the redirect is tested.
         let (refused, answer) =
             get(&format!("http://localhost:{port}/"), &["http://localhost:3128"]);
         answer.unwrap_err();

@@ -16,7 +16,6 @@ use super::tree::Trees;
 pub(crate) const MAX_ANCESTORS: usize = 3_500_000;
 /// Maximum number of new commits that are read in search of the former tips.
 const MAX_NEW_COMMITS: usize = 20_000;
-/// Number of commits that are read between two checks of the deadline.
 pub(super) const COMMITS_PER_CHECK: usize = 1_024;
 
 /// The first 160 bits of an object id, which take less memory than an `ObjectId`.

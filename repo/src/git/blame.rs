@@ -18,7 +18,6 @@ use super::line_diff::hunks;
 use super::tree::Trees;
 
 const MAX_CACHED_TEXTS: usize = 4;
-/// Maximum size of a file version that is compared.
 pub const MAX_BLAMED_BYTES: u64 = 16 << 20;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

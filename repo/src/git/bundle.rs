@@ -331,7 +331,6 @@ impl Drop for ChildGuard {
     }
 }
 
-/// Returns the objects that the refs in a bundle's header point to.
 fn tips(bundle: &Path) -> Result<Vec<ObjectId>, GitError> {
     let file = File::open(bundle).map_err(GitError::io("cannot open", bundle))?;
     let mut reader = BufReader::new(file);
@@ -350,7 +349,7 @@ fn tips(bundle: &Path) -> Result<Vec<ObjectId>, GitError> {
     }
 }
 
-/// Reads a stream to its end and returns its first bytes.
+/// Drains the stream, so that `git` never blocks on a full pipe, and returns the first bytes.
 fn start_of(mut stream: impl Read) -> Vec<u8> {
     let mut kept = Vec::new();
     // A read error ends the output.

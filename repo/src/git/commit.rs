@@ -1,4 +1,4 @@
-//! Reads single commits.
+//! Parses the author, times, parents and message of a commit.
 
 use aeterna_index::encoding::decode_in;
 use gix::hash::ObjectId;
@@ -32,7 +32,6 @@ pub struct CommitDetails {
     pub parents: Vec<String>,
 }
 
-/// A commit's time and parents, for walks of the history.
 pub(crate) struct Node {
     pub(crate) seconds: i64,
     pub(crate) parents: Vec<ObjectId>,

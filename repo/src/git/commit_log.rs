@@ -12,7 +12,6 @@ use super::ancestry::COMMITS_PER_CHECK;
 use super::commit::{CommitSummary, Node, node, summary_of, with_commit};
 use super::tree::Trees;
 
-/// Maximum number of commits that are read for one list.
 const MAX_WALKED: usize = 500_000;
 /// Number of extra commits that are read to tolerate clock skew in commit times.
 const SPARE_COMMITS: usize = 100;

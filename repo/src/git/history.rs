@@ -137,7 +137,7 @@ fn changes_in(
 
 struct Walk<'t, 'r, 'a> {
     trees: &'t mut Trees<'r, 'a>,
-    /// Root trees of the tips. Every changed file that is in one of them is recorded.
+    /// Root trees of the tips. A changed file is recorded only if it is wanted or one of these trees contains it.
     roots: Vec<ObjectId>,
     /// Whether every commit between the tips and the known commits has one parent.
     is_linear: bool,

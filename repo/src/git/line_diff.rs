@@ -15,7 +15,6 @@ use gix::diff::blob::{
 const PART_LINES: usize = 16 << 10;
 /// Width of a tab when lines are compared by their indentation, as in git.
 const TAB_WIDTH: u8 = 8;
-/// Block size for finding the common prefix and suffix.
 const BLOCK_BYTES: usize = 256;
 /// Bytes of the common prefix and suffix that are still compared, because hunks may slide into them.
 const MARGIN_BYTES: usize = 1 << 10;

@@ -123,7 +123,6 @@ impl ObjectDb {
         self.find(id, 0).is_some() || matches!(self.loose.try_header(id), Ok(Some(_)))
     }
 
-    /// Returns the objects whose ids begin with a prefix.
     pub(crate) fn with_prefix(&self, prefix: Prefix) -> Result<Vec<ObjectId>, GitError> {
         if prefix.hex_len() >= self.hash.len_in_hex() {
             let id = prefix.as_oid();

@@ -17,7 +17,7 @@ use super::fetch::remove_folder;
 use super::mirror::{Mirror, sync_folder, write_durably};
 use super::objects::indexes;
 
-/// Number of packs, not counting large ones, above which some are joined.
+/// Packs are joined when a mirror has more than this many, not counting [`LARGE`] ones.
 const MAX_PACKS: usize = 50;
 /// Packs with at least this many objects are never joined. Even repositories with millions of documents have few such
 /// packs.

@@ -12,7 +12,6 @@ use super::changes::{Change, Side};
 use super::line_diff::hunks;
 use super::tree::Trees;
 
-/// Maximum size of a file version that is compared.
 const MAX_COMPARED_BYTES: u64 = 2 << 20;
 pub(super) const COMPARISON_DEADLINE: Duration = Duration::from_secs(10);
 const CONTEXT_LINES: u32 = 3;
@@ -33,7 +32,6 @@ pub enum Patch {
     Unreadable,
 }
 
-/// Changed lines with the lines around them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PatchHunk {

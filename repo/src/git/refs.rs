@@ -8,7 +8,6 @@ use gix::hash::ObjectId;
 
 pub(super) const HEADS: &[u8] = b"refs/heads/";
 pub(super) const TAGS: &[u8] = b"refs/tags/";
-/// Revision name under which a detached HEAD is indexed.
 pub const DETACHED_HEAD: &str = "HEAD";
 /// Ref that stores HEAD's commit in a mirror. HEAD may be detached, or on a branch that was not fetched.
 pub(crate) const HEAD_REF: &str = "refs/aeterna/HEAD";
@@ -147,7 +146,6 @@ impl<'g> Selector<'g> {
         self.wants_one(name, false)
     }
 
-    /// Whether a branch is selected. The glob `HEAD` selects the default branch.
     fn wants_one(&self, name: &BStr, is_default: bool) -> bool {
         self.decide(|glob| is_default && glob == "HEAD" || matches_branch(glob, name))
     }

@@ -251,7 +251,6 @@ impl Fetch<'_> {
     }
 }
 
-/// Returns the remote's tags, each with its peeled target.
 fn peeled_tags(map: &RefMap) -> Vec<(BString, ObjectId)> {
     let tags = map.remote_refs.iter().filter_map(|reference| {
         let (name, target, peeled) = reference.unpack();

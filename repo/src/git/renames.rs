@@ -65,7 +65,6 @@ struct Search<'s, 'r, 'a> {
 }
 
 impl Search<'_, '_, '_> {
-    /// Returns the deleted files and the added files that are not part of a rename yet.
     fn unpaired(&self, is_wanted: fn(EntryKind) -> bool) -> (Vec<Candidate>, Vec<Candidate>) {
         let (mut deleted, mut added) = (Vec::new(), Vec::new());
         for (at, change) in self.changes.iter().enumerate() {

@@ -297,7 +297,7 @@ pub(super) fn redact(text: &str) -> String {
         Some((scheme, rest)) => (Some(scheme), rest),
         None => (None, text),
     };
-    // An unescaped password may contain any of these characters.
+    // An unescaped password may contain `/`, `?` or `#`, so any `@` after a colon may end a login.
     let is_login = |at: &usize| rest[..*at].contains(':') || !rest[..*at].contains(['/', '?', '#']);
     let rest = match rest.rfind('@').filter(is_login) {
         Some(at) => format!("…{}", &rest[at..]),

@@ -18,7 +18,6 @@ const OBJECT_CACHE_BYTES: usize = 16 << 20;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Page {
     pub(crate) path: String,
-    /// Title, from which forges derive the path.
     pub(crate) title: String,
     /// Last segment of the page's URL.
     pub(crate) address: String,

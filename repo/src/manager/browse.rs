@@ -65,7 +65,6 @@ impl ReadRequest {
         shortened(&String::from_utf8_lossy(&self.path))
     }
 
-    /// Opens the mirror and finds the revision in it.
     pub(super) fn with_trees<T>(
         &self,
         cache_bytes: usize,

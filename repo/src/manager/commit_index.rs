@@ -26,7 +26,6 @@ const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// Minimum time for which a step reads commits before it yields to waiting repositories.
 const SHORT_STEP: Duration = Duration::from_millis(250);
 const LONG_STEP: Duration = Duration::from_secs(20);
-/// A step ends once it has read this many bytes of commits.
 const STEP_BYTES: usize = 32 << 20;
 /// With more new commits than this, all commits are listed again.
 const MAX_PUSHED: usize = 5_000;

@@ -25,7 +25,7 @@ use crate::repository::EventKind;
 
 /// Idle time after which failed work is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
-/// A history is rebuilt when its entries exceed twice the number of documents by this margin.
+/// A history is rebuilt when it has more than `2 * documents + SPARE_ENTRIES` entries.
 const SPARE_ENTRIES: u64 = 1_000;
 
 pub(crate) fn run(inner: &Arc<Inner>, runtime: &Handle) {
@@ -145,7 +145,7 @@ impl HistoryReader<'_> {
         if known.is_complete() {
             return false;
         }
-        // It was not recorded why the history is incomplete. Reading it again records the reasons.
+        // This history does not record why it is incomplete, so read it again to record the reasons.
         let Some(gaps) = known.gaps() else { return true };
         let mut reader = objects.reader();
         gaps.limit.is_some_and(|limit| limit < self.inner.config.history_commits)

@@ -60,7 +60,6 @@ pub(crate) struct Inner {
     pub(crate) max_commits: OnceLock<u64>,
 }
 
-/// The last comparison of copies with the catalog.
 #[derive(Debug, Default)]
 pub(crate) struct LastComparison {
     /// Start of the last successful comparison.

@@ -24,8 +24,8 @@ use crate::git::{GitError, Mirror, ObjectDb, SelectedRevision, Trees};
 use crate::repository::{Repository, Revision, State};
 
 const MAX_PARTS: u32 = 64;
-/// Assumed maximum compression ratio of a mirror. Contents are not measured if the mirror times
-/// this ratio fits into one part.
+/// Assumed maximum compression ratio of a mirror. Contents are not measured if the mirror's size times this ratio fits
+/// into one part.
 const MAX_COMPRESSION_RATIO: u64 = 64;
 /// File in a mirror that caches the last measurement, because walking all trees again takes longer than indexing a
 /// typical change.

@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 use super::types::Pause;
 
 pub(crate) struct Pauses {
-    /// Set after a write failed on a full disk; ends by itself.
+    /// Set after a write failed on a full disk; expires after a fixed time.
     disk_full: Mutex<Option<Pause>>,
     disk_full_duration: Duration,
     /// Set while disk usage is above the watermark.

@@ -45,7 +45,6 @@ impl RepoManager {
         self.inner.catalogs().iter().map(|catalog| catalog.fence()).collect()
     }
 
-    /// Lists the repositories of this node that have queued pushes.
     pub async fn repositories_with_pushes(&self) -> Result<Vec<RepositoryId>, ManagerError> {
         let mut ids = self.inner.catalog.repositories_with_pushes().await?;
         ids.retain(|id| self.inner.owns_repository(*id));

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use tokio::sync::Mutex;
 
-/// A result stays cached for the duration of its query multiplied by this factor.
+/// A result stays cached this many times as long as its query took.
 pub(crate) const CACHE_FACTOR: u32 = 10;
 
 pub(crate) struct QueryCache<T>(Mutex<Option<(Instant, Arc<T>)>>);

@@ -63,7 +63,6 @@ pub struct RemoteAccess {
     pub observer: RemoteObserver,
     /// Storage for archived repositories. `None` uses the cluster's cold storage.
     pub archive: Option<Arc<ColdStorage>>,
-    /// Time without use after which repositories are archived.
     pub idle: IdleDays,
 }
 

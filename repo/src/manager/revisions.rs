@@ -103,7 +103,6 @@ impl Revisions<'_> {
         Ok(Resolved { name: shortened(wanted), commit })
     }
 
-    /// Filters `commits` down to those that may be read.
     pub(super) fn readable(&self, commits: Vec<ObjectId>) -> Result<Vec<ObjectId>, ManagerError> {
         let tips = self.repository.revisions.iter().map(commit_of);
         let tips: Vec<ObjectId> = tips.collect::<Result<_, _>>()?;

@@ -63,7 +63,7 @@ impl JobQueue {
         // Read the running jobs first: a job that ends during the query may still be listed, and must not start again.
         let running = inner.running.ids();
         let started = Instant::now();
-        // In a cluster, other nodes run most jobs.
+        // In a cluster, list only the jobs of this node's shards.
         let own = || inner.owned_shards().iter().map(|shard| shard.number()).collect::<Vec<_>>();
         let own = inner.cluster.as_ref().map(|_| own());
         let jobs = inner.catalog.jobs_by_source(own.as_deref()).await?;

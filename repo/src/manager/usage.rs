@@ -58,8 +58,8 @@ async fn flush(inner: &Inner) {
     }
 }
 
-/// Archives repositories that were not used for their tenant's number of days. Days on which no
-/// node ran do not count.
+/// Archives repositories that have been unused for as many days as their tenant allows. Days on which no node ran do
+/// not count.
 async fn archive_idle(inner: &Inner) -> Result<(), ManagerError> {
     inner.catalog.expire_usage(today() - RETENTION_DAYS).await?;
     let rule = &inner.remotes.idle;

@@ -16,8 +16,8 @@ use parking_lot::{Mutex, RwLock};
 use crate::catalog::Record;
 use crate::repository::{Repository, State};
 
-/// Beyond this many entries, archived repositories are not added, so responses list only some of them. Repositories
-/// that await indexing are always added, because a response must report them as missing.
+/// Once this many repositories are listed as unindexed, archived ones are not added, so responses name only some of
+/// them. Repositories that await indexing are always added, because a response must report them as missing.
 const MAX_UNINDEXED: usize = 50_000;
 
 type Unindexed = Arc<BTreeMap<RepositoryId, UnindexedRepository>>;
@@ -226,7 +226,6 @@ impl Visibility {
         names
     }
 
-    /// Keeps only the given unindexed and outdated entries of a shard.
     pub(crate) fn retain_in_shard(
         &self,
         shard: u32,

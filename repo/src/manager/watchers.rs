@@ -19,7 +19,6 @@ struct Channels<T> {
 
 struct Channel<T> {
     sender: watch::Sender<T>,
-    /// The last query whose result was sent.
     last_sent: QueryNumber,
 }
 

@@ -20,7 +20,7 @@ use crate::config::ClusterShards;
 const NEVER_UPLOADED: u64 = u64::MAX;
 /// Timeout for catalog queries, after which a shard is searched without the catalog.
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(4);
-/// Equals the timeout, so that only one caller at a time waits for an unavailable catalog.
+/// Equals [`CATALOG_TIMEOUT`], so that only one caller at a time waits for an unavailable catalog.
 const CATALOG_RETRY_DELAY: Duration = CATALOG_TIMEOUT;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -339,7 +339,7 @@ impl Shards {
         answer.transpose()
     }
 
-    /// Whether a query timed out recently, or the first retry is still running.
+    /// Whether a catalog query timed out recently, or the first retry is still running.
     pub(crate) fn is_catalog_unavailable(&self) -> bool {
         self.catalog_retry_at.lock().is_some_and(|until| Instant::now() < until)
     }

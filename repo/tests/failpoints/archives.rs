@@ -13,7 +13,6 @@ use tempfile::TempDir;
 
 use super::{TIMEOUT, add, config, content, origin, wait};
 
-/// Failpoints that archiving a repository passes.
 const ARCHIVE_STEPS: [&str; 4] =
     ["archive-stored", "archive-recorded", "archive-unindexed", "archive-cleared"];
 

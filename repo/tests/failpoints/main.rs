@@ -102,7 +102,6 @@ async fn content(manager: &RepoManager, id: RepositoryId) -> Vec<u8> {
     manager.file(id, None, b"file").await.unwrap().content
 }
 
-/// Checks that the attempts left nothing behind but the repository's mirror.
 fn only_mirror(data: &TempDir, id: RepositoryId) {
     let folders: Vec<_> = std::fs::read_dir(config(data).base_path)
         .unwrap()

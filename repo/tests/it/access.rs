@@ -18,7 +18,6 @@ use uuid::Uuid;
 
 use crate::catalog::{Databases, connect};
 
-/// Runs SQL directly, bypassing the catalog.
 async fn change(url: &DatabaseUrl, statement: &'static str) {
     let changed = if url.expose().starts_with("sqlite:") {
         let mut connection = SqliteConnection::connect(url.expose()).await.unwrap();

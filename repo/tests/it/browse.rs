@@ -1,5 +1,3 @@
-//! Tests of reading indexed files and folders.
-
 use aeterna_repo::{Repository, TreeKind};
 
 use crate::support::{Node, Origin, add};

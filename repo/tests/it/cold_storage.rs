@@ -21,7 +21,6 @@ use uuid::Uuid;
 const PART: u64 = 5 << 20;
 const ANSWERED: ColdOutcome = ColdOutcome::Answered;
 
-/// Returns an empty cold storage for each provider.
 fn providers() -> Vec<(TempDir, Arc<ColdStorage>)> {
     let folder = TempDir::new().unwrap();
     let local = ColdStorageConfig::Local { folder: folder.path().join("cold") };

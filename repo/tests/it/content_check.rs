@@ -11,8 +11,8 @@ use uuid::Uuid;
 
 use crate::support::{Node, Origin, TIMEOUT, adding, ready, wait};
 
-/// Name, third file, text of that file, and whether the repository has this text. Each repository
-/// also has `LICENSE` and `own.txt`.
+/// For each repository: its name, the path and text of its third file, and whether it has the object of that text. The
+/// other two files are `LICENSE` and `own.txt`.
 const REPOSITORIES: [(&str, &str, &str, bool); 4] = [
     ("lacking", "named.txt", "the zorkmid plan\n", false),
     ("hidden", "f.txt", "the zorkmid plan\n", true),

@@ -1,5 +1,3 @@
-//! Tests of applying descriptions from forges to repositories.
-
 use std::collections::{BTreeMap, HashSet};
 
 use aeterna_index::RepositoryId;

@@ -1,5 +1,3 @@
-//! Tests of the order in which due jobs of several tenants start.
-
 use aeterna_repo::catalog::Catalog;
 use aeterna_repo::{ManagerConfig, State};
 

@@ -34,7 +34,6 @@ fn the_commits_that_changed_a_file_are_those_of_git_log() {
             for path in PATHS.into_iter().chain(["dir", "dir/deep"]) {
                 let mut found = Vec::new();
                 let mut from = vec![head];
-                // Each page continues where the previous one has ended.
                 while !from.is_empty() {
                     let page = file_log(trees, path.as_bytes(), &from, 3, soon()).unwrap();
                     assert!(!page.is_cut_off);

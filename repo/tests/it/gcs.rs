@@ -195,7 +195,6 @@ fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
         .map(|p| p.1)
 }
 
-/// Handles the requests of an upload in parts.
 fn in_parts(
     request: &Request,
     (key, query): (&str, &str),

@@ -109,7 +109,6 @@ pub fn import(folder: &Path, stream: &str) {
     assert!(import.wait().unwrap().success());
 }
 
-/// Reads the last changes of a fetched commit's files.
 fn read(
     place: &MirrorFolder,
     url: &str,

@@ -1,5 +1,3 @@
-//! Tests of archiving repositories that are not used.
-
 use std::sync::Arc;
 use std::time::Duration;
 

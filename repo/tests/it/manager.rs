@@ -1,5 +1,3 @@
-//! Tests of adding, syncing, reindexing and removing repositories.
-
 use std::sync::Arc;
 use std::time::Duration;
 

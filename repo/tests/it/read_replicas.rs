@@ -11,7 +11,6 @@ use crate::catalog::{inserted, new, postgres};
 use crate::silent_database::DatabaseProxy;
 use crate::support::TIMEOUT;
 
-/// Variable with the URL of a streaming replica of the test server.
 const REPLICA: &str = "AETERNA_TEST_POSTGRES_REPLICA_URL";
 /// Limit for a read while a server does not answer.
 const BOUND: Duration = Duration::from_secs(20);

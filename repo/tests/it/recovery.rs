@@ -1,4 +1,4 @@
-//! Tests of a start after a process has left unfinished work behind.
+//! A restart must finish interrupted work, and rebuild a lost index or mirror.
 
 use std::fs;
 

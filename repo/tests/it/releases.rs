@@ -1,4 +1,4 @@
-//! Tests of the catalog's tables while nodes of several releases use them.
+//! Migrations must leave the catalog usable by nodes of the previous and the next release.
 
 use aeterna_repo::DatabaseUrl;
 use aeterna_repo::catalog::Catalog;
@@ -6,7 +6,6 @@ use sqlx::{Connection, SqliteConnection};
 
 use crate::catalog::{Databases, connect, inserted, new};
 
-/// Runs a statement, and returns the numbers in its result.
 pub async fn run(url: &DatabaseUrl, sql: &'static str) -> Vec<i64> {
     let rows: Vec<(i64,)> = if url.expose().starts_with("sqlite") {
         let mut connection = SqliteConnection::connect(url.expose()).await.unwrap();

@@ -1,5 +1,3 @@
-//! Tests of the selection of branches and tags, and of remotes that do not have the selected ones.
-
 use aeterna_index::search::SearchRequest;
 use aeterna_repo::{DEFAULT_TENANT, EventKind, RepoManager, Repository, State};
 

@@ -77,7 +77,6 @@ pub fn quiet() -> ColdProgress {
     Arc::new(|_, _| {})
 }
 
-/// Activates every shard, and returns the source of each.
 pub async fn activate_all(manager: &RepoManager, epoch: u64) -> Vec<ShardSource> {
     let mut sources = Vec::new();
     for shard in 0..SHARDS {

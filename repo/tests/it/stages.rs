@@ -1,5 +1,3 @@
-//! Tests of listing the repositories of a stage.
-
 use aeterna_repo::catalog::Catalog;
 use aeterna_repo::{DEFAULT_TENANT, ListFilter, Stage, State};
 

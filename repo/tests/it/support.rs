@@ -31,7 +31,6 @@ impl Origin {
         origin
     }
 
-    /// Creates a repository with one commit on `main`, which has one file.
     pub fn with_file(path: &str, text: &str) -> Self {
         let origin = Self::new();
         origin.write(path, text.as_bytes());
@@ -71,7 +70,6 @@ impl Origin {
         self.git(&["repack", "-q", "-a", "-d"]);
     }
 
-    /// Returns the file of a loose object.
     pub fn loose(&self, id: &str) -> PathBuf {
         self.path().join(".git/objects").join(&id[..2]).join(&id[2..])
     }

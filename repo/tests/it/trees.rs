@@ -1,5 +1,3 @@
-//! Tests of listing commits, comparing them, and reading their files.
-
 use std::collections::BTreeMap;
 use std::fs;
 

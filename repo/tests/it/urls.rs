@@ -1,5 +1,3 @@
-//! Tests of which URLs are accepted, in which form they are stored, and which are refused.
-
 use aeterna_repo::GitConfig;
 use aeterna_repo::git::{GitError, RemoteUrl};
 

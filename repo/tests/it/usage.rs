@@ -1,5 +1,3 @@
-//! Tests of usage counts and their visibility to callers.
-
 use std::ops::ControlFlow;
 use std::sync::Mutex;
 

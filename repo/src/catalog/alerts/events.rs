@@ -64,7 +64,6 @@ pub struct AlertMatch {
 #[serde(default, rename_all = "camelCase")]
 pub struct EventContent {
     pub repository: String,
-    /// The branch or tag that changed.
     pub revision: Option<String>,
     /// The revision's commit after the change.
     pub commit: Option<String>,

@@ -229,7 +229,6 @@ impl Catalog {
         .await))
     }
 
-    /// Lists the alerts of a tenant that are not paused.
     pub async fn active_alerts(&self, tenant: &str) -> Result<Vec<Alert>, CatalogError> {
         alerts_of(
             on!(self, pool => sqlx::query_as(select_alerts!("WHERE tenant = $1 AND NOT paused"))
@@ -311,7 +310,6 @@ impl Catalog {
         Ok(rows.into_iter().map(channel_of).collect())
     }
 
-    /// Lists the id and encrypted secret of each channel that has a secret.
     pub async fn sealed_alert_channels(&self) -> Result<Vec<(Uuid, String)>, CatalogError> {
         let rows = on!(self, pool => sqlx::query_as(
             "SELECT id, sealed FROM codesearch_alert_channels WHERE sealed IS NOT NULL",

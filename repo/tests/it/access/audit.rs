@@ -1,5 +1,3 @@
-//! Tests of the audit log.
-
 use aeterna_access::audit::{AuditEvent, BrokenChain, Chain, Link, verify};
 use aeterna_access::{Action, Caller};
 use aeterna_repo::catalog::{Catalog, CatalogError};

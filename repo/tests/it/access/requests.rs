@@ -1,5 +1,3 @@
-//! Tests of requests for repositories.
-
 use aeterna_index::RepositoryId;
 use aeterna_repo::GitConfig;
 use aeterna_repo::catalog::{

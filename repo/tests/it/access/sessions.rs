@@ -1,5 +1,3 @@
-//! Tests of browser sessions.
-
 use aeterna_access::Caller;
 use aeterna_access::session::Session;
 use time::{Duration, OffsetDateTime};
