@@ -59,7 +59,7 @@ const FIRST_LEDGER: &str = "_sqlx_migrations";
 const LEDGER: &str = "codesearch_migrations";
 /// This migration and all later ones run in separate transactions, so that each releases its locks before the next
 /// begins.
-const FIRST_ALONE: i64 = 20_261_222_000_011;
+const FIRST_UNBATCHED: i64 = 20_261_222_000_011;
 
 /// Returns the migrators for SQLite in order, each with the table that records its migrations.
 pub(super) fn sqlite() -> Vec<(&'static str, Migrator)> {
@@ -108,7 +108,7 @@ fn migrators(statements: fn(Entry) -> &'static str) -> Vec<(&'static str, Migrat
     });
     let migrations: Vec<Migration> = migrations.collect();
     let groups = migrations.chunk_by(|one, next| {
-        next.version < FIRST_ALONE
+        next.version < FIRST_UNBATCHED
             && (one.version <= FIRST_RELEASE) == (next.version <= FIRST_RELEASE)
     });
     let migrator = |group: &[Migration]| {

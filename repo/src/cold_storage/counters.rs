@@ -80,7 +80,7 @@ pub struct ColdFailure {
 }
 
 /// A failure counts as over if it has not recurred for this long. Every caller retries sooner.
-const ONGOING_FOR: Duration = Duration::from_secs(150);
+const FAILURE_EXPIRY: Duration = Duration::from_secs(150);
 
 #[derive(Clone, Debug)]
 struct FailureSpan {
@@ -122,7 +122,7 @@ impl Counters {
     pub(crate) fn ongoing_failure(&self) -> Option<ColdFailure> {
         let failures = ColdAction::ALL.into_iter().filter_map(|action| {
             let FailureSpan { since, last, reason } = self.failing_at(action).clone()?;
-            let is_present = last.elapsed() < ONGOING_FOR;
+            let is_present = last.elapsed() < FAILURE_EXPIRY;
             is_present.then(|| ColdFailure { action, lasts: since.elapsed(), reason })
         });
         failures.max_by_key(|failure| failure.lasts)

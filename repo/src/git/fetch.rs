@@ -22,8 +22,8 @@ use crate::repository::Progress;
 /// A mirror with more packs is fetched from scratch.
 const MAX_PACKS: usize = 200;
 /// Number of attempts to remove a folder that another process writes to, and the delay between attempts.
-const REMOVALS: u32 = 20;
-const BETWEEN_REMOVALS: Duration = Duration::from_millis(50);
+const REMOVAL_ATTEMPTS: u32 = 20;
+const REMOVAL_DELAY: Duration = Duration::from_millis(50);
 
 pub struct FetchContext<'a> {
     pub config: &'a GitConfig,
@@ -300,9 +300,9 @@ pub(crate) fn remove_folder(path: &Path) -> Result<(), GitError> {
     loop {
         match fs::remove_dir_all(path) {
             // A git process may have outlived a killed server and still write there.
-            Err(error) if error.kind() == DirectoryNotEmpty && attempts < REMOVALS => {
+            Err(error) if error.kind() == DirectoryNotEmpty && attempts < REMOVAL_ATTEMPTS => {
                 attempts += 1;
-                std::thread::sleep(BETWEEN_REMOVALS);
+                std::thread::sleep(REMOVAL_DELAY);
             }
             Err(error) if error.kind() != NotFound => {
                 return Err(GitError::io("cannot remove", path)(error));
@@ -322,7 +322,7 @@ mod tests {
         let parent = tempfile::tempdir().unwrap();
         let folder = parent.path().join("clone");
         fs::create_dir(&folder).unwrap();
-        let until = Instant::now() + BETWEEN_REMOVALS * 2;
+        let until = Instant::now() + REMOVAL_DELAY * 2;
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 for number in 0_u64.. {

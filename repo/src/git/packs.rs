@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sizes_of_packs_grow_by_factors() {
+    fn pack_sizes_form_a_geometric_progression() {
         let join = |packs: &mut Vec<u64>| {
             let named = |(at, objects): (usize, &u64)| (*objects, PathBuf::from(at.to_string()));
             let joined = to_join(packs.iter().enumerate().map(named).collect());

@@ -61,7 +61,7 @@ impl RefSnapshot {
             self.refs.iter().partition(|(name, _)| name.starts_with(HEADS));
         for (name, target) in branches {
             let short = &name[HEADS.len()..];
-            if selector.wants_one(short.as_bstr(), default == Some(name)) {
+            if selector.selects_branch(short.as_bstr(), default == Some(name)) {
                 names.insert(short.to_str_lossy().into_owned(), *target);
             }
         }
@@ -143,10 +143,10 @@ impl<'g> Selector<'g> {
     }
 
     pub fn wants_branch(&self, name: &BStr) -> bool {
-        self.wants_one(name, false)
+        self.selects_branch(name, false)
     }
 
-    fn wants_one(&self, name: &BStr, is_default: bool) -> bool {
+    fn selects_branch(&self, name: &BStr, is_default: bool) -> bool {
         self.decide(|glob| is_default && glob == "HEAD" || matches_branch(glob, name))
     }
 

@@ -102,7 +102,7 @@ async fn content(manager: &RepoManager, id: RepositoryId) -> Vec<u8> {
     manager.file(id, None, b"file").await.unwrap().content
 }
 
-fn only_mirror(data: &TempDir, id: RepositoryId) {
+fn assert_only_mirror_remains(data: &TempDir, id: RepositoryId) {
     let folders: Vec<_> = std::fs::read_dir(config(data).base_path)
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
@@ -127,7 +127,7 @@ async fn a_step_that_fails_is_tried_again() {
             "{step}"
         );
         assert_eq!(content(&manager, id).await, b"first");
-        only_mirror(&data, id);
+        assert_only_mirror_remains(&data, id);
         manager.shutdown().await;
         scenario.teardown();
     }
@@ -212,7 +212,7 @@ async fn low_disk_space_cancels_a_running_job_until_space_is_free() {
         assert!(events.iter().any(|event| event.kind == EventKind::Paused), "{events:?}");
         used.store(97, Ordering::Release);
         wait(&manager, id, |now| now.state == State::Ready).await;
-        only_mirror(&data, id);
+        assert_only_mirror_remains(&data, id);
         manager.shutdown().await;
         scenario.teardown();
     }

@@ -287,7 +287,7 @@ async fn an_indexing_is_recorded_with_its_revisions() {
 }
 
 #[tokio::test]
-async fn parts_are_rows_that_only_their_nodes_see() {
+async fn further_parts_have_rows_and_jobs_but_are_not_listed() {
     for catalog in Databases::new().await.open().await {
         let whole = inserted(&catalog, &new("a/b", "u")).await.repository.id;
         let others: Vec<RepositoryId> = (0..3).map(|_| RepositoryId(Uuid::now_v7())).collect();

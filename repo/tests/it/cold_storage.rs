@@ -62,7 +62,7 @@ async fn restored(storage: &ColdStorage, fence: &ShardFence) -> BTreeMap<String,
 }
 
 #[tokio::test]
-async fn a_store_with_conditional_writes_is_accepted_and_stays_as_it_is() {
+async fn the_conditional_write_check_leaves_no_object_behind() {
     for (folder, storage) in providers() {
         let is_local = storage.describe().contains(&*folder.path().to_string_lossy());
         let answered = |wanted| {
@@ -228,7 +228,7 @@ async fn writes_of_a_former_owner_have_no_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_processes_of_one_name_do_not_both_write_under_an_epoch() {
+async fn only_one_process_writes_under_an_epoch() {
     for (_place, storage) in providers() {
         let files = folder(&[("manifest", b"one")]);
         let mut first = storage.fence(0, 5).await.unwrap();
@@ -242,7 +242,7 @@ async fn two_processes_of_one_name_do_not_both_write_under_an_epoch() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_racing_takeovers_the_highest_epoch_wins() {
+async fn the_highest_epoch_wins_concurrent_takeovers() {
     for (_place, storage) in providers() {
         let racing: Vec<_> = (1..=8)
             .map(|epoch| {

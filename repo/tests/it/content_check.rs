@@ -47,7 +47,7 @@ fn id_of(number: usize) -> RepositoryId {
 }
 
 /// Replaces the shard with a fixture that the previous version wrote for these repositories.
-fn put_joined(config: &ManagerConfig) {
+fn install_merged_fixture(config: &ManagerConfig) {
     let shard = config.index_path.join("0000");
     fs::remove_dir_all(&shard).unwrap();
     fs::create_dir(&shard).unwrap();
@@ -81,7 +81,7 @@ async fn a_start_compares_an_earlier_index_with_the_mirrors() {
     }
     manager.shutdown().await;
     drop(manager);
-    put_joined(&config);
+    install_merged_fixture(&config);
 
     let manager = RepoManager::open(config).await.unwrap();
     let is_compared = async || {

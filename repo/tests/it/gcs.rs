@@ -255,7 +255,7 @@ fn claim(founder: u64) -> ClusterClaim {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn manifests_and_claims_are_written_only_where_there_are_none() {
+async fn manifests_and_claims_use_create_only_writes() {
     let (server, folder) = (Server::start(), TempDir::new().unwrap());
     let cold = server.open(&folder, ColdLimits::default().part_bytes);
     for loses_answers in [false, true] {

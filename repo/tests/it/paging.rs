@@ -51,7 +51,7 @@ fn visible(manager: &RepoManager) -> usize {
 }
 
 /// Waits until the rows of removed repositories are deleted, and checks that all other rows remain.
-async fn only_removed_ones_go(manager: &RepoManager, left: usize) {
+async fn wait_for_removals(manager: &RepoManager, left: usize) {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         let all = manager.catalog().all_records().await.unwrap();
@@ -86,7 +86,7 @@ async fn a_start_reconciles_every_page_of_the_catalog() {
         assert_eq!(visible(&manager), MANY * 99 / 100 + 1);
         let indexed = manager.index().shard_of(last).unwrap().repositories();
         assert_eq!(indexed.iter().map(|info| &*info.name).collect::<Vec<_>>(), ["a/b"]);
-        only_removed_ones_go(&manager, MANY * 99 / 100 + 1).await;
+        wait_for_removals(&manager, MANY * 99 / 100 + 1).await;
         manager.shutdown().await;
     }
 }
@@ -105,7 +105,7 @@ async fn an_owner_reconciles_every_page_of_its_shards() {
     activate_all(&manager, 1).await;
     assert_eq!(manager.unindexed().len(), 2 * MANY * 98 / 100);
     assert_eq!(visible(&manager), 2 * MANY * 99 / 100);
-    only_removed_ones_go(&manager, 2 * MANY * 99 / 100).await;
+    wait_for_removals(&manager, 2 * MANY * 99 / 100).await;
     manager.shutdown().await;
 }
 

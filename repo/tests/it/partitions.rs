@@ -86,7 +86,7 @@ async fn nodes_of_the_last_release_go_on_recording_events() {
 }
 
 #[tokio::test]
-async fn months_are_made_ahead_and_dropped_once_they_expire() {
+async fn partitions_are_created_ahead_and_dropped_when_expired() {
     let databases = Databases::new().await;
     // Read once, as midnight may pass during the test.
     let today = today();

@@ -136,7 +136,7 @@ async fn a_failed_migration_leaves_no_lock_in_a_pooled_session() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_hides_its_position_is_read_without_replicas() {
+async fn replicas_are_unused_if_the_wal_position_is_hidden() {
     let url = postgres().await;
     let hide = "REVOKE EXECUTE ON FUNCTION pg_current_wal_flush_lsn() FROM PUBLIC";
     run(&mut connect(&url).await, hide.to_owned()).await;

@@ -43,7 +43,7 @@ async fn nodes_of_the_release_before_and_after_start_on_the_same_tables() {
 }
 
 #[tokio::test]
-async fn tables_whose_migrations_are_recorded_elsewhere_are_taken_as_they_are() {
+async fn migrations_recorded_in_another_ledger_are_accepted() {
     let databases = Databases::new().await;
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
         inserted(&catalog, &new("a/b", "u")).await;

@@ -71,7 +71,7 @@ async fn a_mistyped_branch_fails_and_an_empty_repository_does_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn beyond_the_limit_the_default_branch_and_the_newest_stay() {
+async fn the_revision_limit_keeps_the_default_and_newest_branches() {
     let node = Node::new();
     let mut config = node.config();
     config.max_revisions = 2;

@@ -22,7 +22,7 @@ async fn catalog(shared: &SharedStorage) -> Catalog {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shard_whose_owner_died_is_restored_and_the_dead_one_changes_nothing() {
+async fn a_takeover_restores_the_shard_and_fences_the_former_owner() {
     let shared = SharedStorage::new();
     let a = shared.open("a").await;
     assert_eq!(activate_all(&a, 1).await, [ShardSource::Empty; SHARDS as usize]);
@@ -369,7 +369,7 @@ async fn an_emptied_database_does_not_empty_the_index() {
 }
 
 #[tokio::test]
-async fn the_time_of_a_backup_is_that_of_its_object() {
+async fn backup_times_come_from_marker_objects() {
     let shared = SharedStorage::new();
     let last = async || shared.cold.last_backups().await.unwrap();
     let times = async || last().await.backups.map(|one| (one.kind, one.at));

@@ -24,7 +24,7 @@ fn row(name: &str, state: State) -> String {
 }
 
 #[tokio::test]
-async fn a_list_of_a_stage_has_the_repositories_that_are_shown_in_it() {
+async fn listing_by_stage_agrees_with_each_repositorys_stage() {
     for database in &Databases::new().await.urls {
         let catalog = Catalog::open(database, 1, 5).await.unwrap();
         for state in State::ALL {

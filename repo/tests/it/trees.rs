@@ -162,7 +162,7 @@ fn a_diff_reads_only_changed_trees() {
 }
 
 #[test]
-fn other_attributes_or_a_lost_base_need_a_whole_listing() {
+fn changed_attributes_or_a_missing_base_need_a_full_listing() {
     let origin = Origin::with_file("dir/a", "x");
     let first = origin.head();
     origin.write("dir/.gitattributes", b"*.x linguist-language=Rust\n");

@@ -271,7 +271,7 @@ async fn sqlite(databases: &Databases) -> [Catalog; 2] {
 }
 
 #[tokio::test]
-async fn expired_records_go_and_the_rest_is_still_verified() {
+async fn expired_records_are_deleted_and_the_rest_still_verifies() {
     let databases = Databases::new().await;
     let [catalog, _] = sqlite(&databases).await;
     let now = OffsetDateTime::now_utc();
