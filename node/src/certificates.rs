@@ -72,7 +72,7 @@ impl Validity {
     }
 }
 
-/// Returns the seconds since 1970.
+/// Returns the current Unix time in seconds.
 pub fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
 }

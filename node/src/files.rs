@@ -1,4 +1,4 @@
-//! Durable writes of small files.
+//! Replaces small files atomically, so that a crash never leaves a partial file.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};

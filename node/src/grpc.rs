@@ -197,7 +197,7 @@ fn engine_request(state: &AppState, message: proto::SearchRequest) -> SearchRequ
     let config = &state.config;
     let longest = Duration::from_secs(config.max_search_timeout_seconds);
     SearchRequest {
-        // The calling node has applied its own limits; this node's apply as well.
+        // The calling node has applied its limits, but this node's limits may be lower.
         page_size: size(message.page_size.min(config.max_page_size)),
         context_lines: size(message.context_lines.min(config.max_context_lines)),
         chunks: message.chunks,

@@ -171,7 +171,7 @@ async fn serve<F: Future<Output = ()> + Send + 'static>(
     let (ports, listening) = Ports::open(&config, tls, &starting).await?;
     let index = |manager, url| index(manager, options.index, url);
     let outcome = run_node(config, &starting, ports, index, stop).await;
-    // If the node failed, no shutdown has begun. Mark it as drained, so that the listeners stop without waiting.
+    // If the node failed, no shutdown has begun. Begin one and mark it as drained, so that the listeners stop at once.
     stop.begin();
     stop.drained.cancel();
     listening.end().await;
@@ -207,7 +207,6 @@ async fn run_node<F: Future<Output = ()> + Send + 'static>(
     outcome
 }
 
-/// Runs the node after its folders and database have been locked.
 async fn run_opened<F: Future<Output = ()> + Send + 'static>(
     config: Config,
     starting: &Starting,

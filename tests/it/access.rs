@@ -66,7 +66,7 @@ impl Guarded {
         assert_eq!(added.code, 0, "{added:?}\n{}", self.server.log());
     }
 
-    /// Adds a policy to the built-in ones.
+    /// Puts the built-in policies and this policy in force.
     pub fn with_policy(&self, policy: &str) {
         let shown = self.cli(ADMINISTRATOR, &["policy", "show", "0"]);
         let file = self.server.data().join("policies.cedar");

@@ -204,7 +204,7 @@ fn commits_diffs_and_branches_are_reported_once() {
     let large = &client.events("commits", 2)[1];
     assert_eq!(large["total"], 1_000);
     assert_eq!(large["cut"], "Only the newest 1000 commits of the push were searched.");
-    // The events of a push are stored together, so this alert cannot get one later.
+    // All events of a push are stored in one transaction, so no event for `topic` can still arrive.
     client.events("topic", 0);
 }
 

@@ -221,7 +221,7 @@ fn the_last_archive_or_restore_request_survives_a_kill() {
                         return asked;
                     }
                     asked += 1;
-                    // Without pauses, no operation would ever finish.
+                    // Without pauses, each request would supersede the previous one before it has finished.
                     std::thread::sleep(Duration::from_millis(random.below(80)));
                 }
             });

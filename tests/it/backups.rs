@@ -50,7 +50,7 @@ impl Backups {
     }
 }
 
-/// A child process that is killed at the end of the test.
+/// Kills the child process on drop.
 struct Started(Child);
 
 impl Drop for Started {

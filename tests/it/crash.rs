@@ -33,7 +33,6 @@ enum Known {
     Either,
 }
 
-/// A repository and its acknowledged state.
 struct Subject {
     git: Git,
     name: String,

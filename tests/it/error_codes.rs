@@ -1,4 +1,4 @@
-//! Tests of error codes that programs rely on, and of limits from settings, with one request each.
+//! Tests of error codes that programs rely on, and of limits from settings.
 
 use serde_json::{Value, json};
 

@@ -233,7 +233,7 @@ fn issues_are_found_by_text_and_metadata() {
     set_issues(&[pull.clone(), first.clone()]);
     let comment = json!({"body": "Here, too.", "created_at": "2026-02-02T03:04:05Z", "user": {"login": "eve"}});
     forge.host.set_answer(&format!("{list}/7/comments"), Some(json!([comment])));
-    // The option also works for a forge that is already connected.
+    // `--issues` also works for a forge that is already connected.
     succeeded(&server.cli(&["connect", &forge.url(), "--wait"]));
     assert!(server.paths("type:issue panic").is_empty());
     succeeded(&server.cli(&["connect", &forge.url(), "--issues", "--wait"]));

@@ -1,4 +1,4 @@
-//! Tests of the HTTP API with valid requests.
+//! Tests of the HTTP API with valid requests; `bad_input` has the invalid ones.
 
 use std::time::{Duration, Instant};
 

@@ -331,7 +331,7 @@ fn nodes_of_a_cluster_cache_their_parts() {
     let hits = || -> u64 {
         (0..3).map(|node| lookups(&cluster.get(node, "/metrics").text(), "first-page")[0]).sum()
     };
-    // The cached results of the nodes are enough for only some of these page sizes.
+    // Only some of these page sizes can be served entirely from the nodes' cached results.
     for size in [1, 7, 50, 119, 120, 200] {
         let parameters = format!("&pageSize={size}&facets={}", size % 2 == 0);
         let all: Vec<Value> =
@@ -373,7 +373,7 @@ fn nodes_of_a_cluster_cache_their_parts() {
     found.dedup();
     assert_eq!(found.len(), 120);
 
-    // Some nodes have fewer results than before, so the others have to send more than was cached.
+    // Each removal leaves a node with fewer results, so the other nodes must send more than they have cached.
     for (removed, name) in names[..5].iter().enumerate() {
         assert_eq!(cluster.cli(0, &["repo", "remove", &format!("owner/{name}")]).code, 0);
         let left = 120 - 20 * (removed + 1);

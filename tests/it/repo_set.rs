@@ -43,7 +43,7 @@ fn branches_and_name_of_an_indexed_repository_can_be_changed() {
         })
         .collect();
     assert!(indexed[0].contains("; 1 contents with"), "{indexed:?}");
-    // A change that is already in effect does not wait.
+    // Repeating the change starts no job, so `--wait` must return at once.
     succeeded(&server.cli(&set));
     succeeded(&server.cli(&["repo", "set", "owner/shop", "--default-branch", "--wait"]));
     assert_eq!(server.paths("needle"), ["owner/shop:a.txt"]);
@@ -82,7 +82,7 @@ fn the_web_form_changes_a_repository_too() {
     });
 }
 
-/// A change is equivalent to removing the repository and adding it again, so it needs both permissions.
+/// Changing a repository is equivalent to removing and adding it, so it needs both permissions.
 #[test]
 fn only_those_who_may_add_and_remove_repositories_change_them() {
     let (git, guarded) = (with_branches(), Guarded::start_with(&["git.allow_local_paths=true"]));

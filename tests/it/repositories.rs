@@ -1,5 +1,3 @@
-//! Tests of adding, updating and removing repositories.
-
 use serde_json::{Value, json};
 
 use crate::harness::{Git, Server};

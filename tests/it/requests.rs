@@ -9,7 +9,6 @@ use crate::harness::{Cluster, Git, Ran, Reply, Request, Server, ServerOptions, r
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A server with sign-in.
 struct Team(Guarded);
 
 struct User<'a> {

@@ -132,7 +132,7 @@ fn assert_complete_during(cluster: &Cluster, via: usize, done: impl FnOnce()) {
 }
 
 fn shards_move_and_a_node_drains(replicas: u64) {
-    // The test moves the shards itself.
+    // Rebalancing is off, because the test moves the shards itself.
     let replicated = format!("cluster.replicas={replicas}");
     let cluster = Cluster::start(3, &[&replicated, "rebalance.auto=false"]);
     cluster.settled(0, 3);

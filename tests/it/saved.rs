@@ -1,5 +1,3 @@
-//! Tests of repository sets and saved searches.
-
 use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};

@@ -1,5 +1,3 @@
-//! Tests of topics and descriptions that come from forges.
-
 use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};

@@ -1,5 +1,3 @@
-//! Tests of webhook messages in the format of forges.
-
 use aws_lc_rs::hmac;
 use serde_json::Value;
 

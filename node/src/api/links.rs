@@ -15,7 +15,6 @@ pub fn value(text: impl AsRef<[u8]>) -> String {
     percent_encode(text.as_ref(), VALUE).to_string()
 }
 
-/// Returns the URL of a repository's overview page.
 pub fn repository(name: &str) -> String {
     format!("/r/{}", percent_encode(name.as_bytes(), PATH))
 }

@@ -43,7 +43,7 @@ pub fn text_of(bytes: Vec<u8>) -> (String, Option<String>) {
     }
 }
 
-/// Reverses [`text_of`].
+/// Returns the original bytes from the output of [`text_of`].
 pub fn bytes_of(text: &str, base64: Option<&str>) -> Vec<u8> {
     base64
         .and_then(|encoded| STANDARD.decode(encoded).ok())

@@ -179,7 +179,7 @@ pub struct SearchResult {
     /// The definition, for `symbol`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub symbol: Option<Symbol>,
-    /// Metadata from the forge, for `issue`, `pr` and `wiki`.
+    /// Metadata from the forge, for `issue`, `pr`, `wiki`, `user` and `org`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub page: Option<ForgePage>,
     /// Author, time and subject of the commit, for `diff` and `commit`.

@@ -12,7 +12,6 @@ use super::key::Key;
 /// Interval at which a waiting thread checks whether its search was cancelled.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Computations in progress.
 #[derive(Default)]
 pub struct Flights(Mutex<HashMap<Key, Arc<Flight>>>);
 

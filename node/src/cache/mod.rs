@@ -31,7 +31,7 @@ pub const MAX_VALUE_BYTES: usize = 1 << 20;
 const EXPIRES_AFTER: Duration = Duration::from_secs(3600);
 
 trait Store: Send + Sync {
-    /// Returns the value of a key. May block for a short time.
+    /// May block for a short time.
     fn get(&self, key: &Key) -> Result<Option<Bytes>, Unavailable>;
 
     /// Stores a value if possible, without blocking.
@@ -47,7 +47,6 @@ pub struct Cache {
     is_shared: bool,
     flights: Flights,
     metrics: Arc<Metrics>,
-    /// Digests of repository sets, for keys.
     pub sets: RepositorySets,
 }
 

@@ -133,7 +133,6 @@ impl Store for Redis {
 }
 
 impl Shared {
-    /// Returns the connection unless Redis is down.
     fn connection(&self) -> Option<Connection> {
         let state = self.state.lock();
         state.connection.clone().filter(|_| state.is_up)

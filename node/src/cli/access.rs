@@ -1,4 +1,4 @@
-//! `aeterna token`, `aeterna policy` and `aeterna audit`.
+//! `aeterna token`, `policy` and `audit`, and the request helpers that other commands share.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, Write};

@@ -1,4 +1,4 @@
-//! `aeterna alert`.
+//! `aeterna alert`: manages search alerts, and lists their events and deliveries.
 
 use std::io::{self, Write};
 use std::path::PathBuf;

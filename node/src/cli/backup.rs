@@ -1,4 +1,4 @@
-//! `aeterna backup`.
+//! `aeterna backup status`: reports whether the last backups and the last restore drill are recent.
 
 use std::io::{self, Write};
 use std::time::{Duration, SystemTime};
@@ -44,7 +44,7 @@ fn format_time(at: SystemTime) -> String {
     time_of(OffsetDateTime::from(at))
 }
 
-/// Returns whether all backups are recent, and also the last restore drill, if any.
+/// Returns whether all backups and the last restore drill are recent. A missing drill counts as recent.
 fn are_recent(LastBackups { backups, drill }: &LastBackups, now: SystemTime) -> bool {
     // A time in the future counts as recent, to allow for clock skew.
     let is_recent = |at: SystemTime, old| now.duration_since(at).unwrap_or_default() < old;

@@ -250,7 +250,6 @@ impl Client {
     }
 }
 
-/// Finds a TLS error among the causes of an error.
 fn tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
     let mut next = Some(error);
     while let Some(error) = next {

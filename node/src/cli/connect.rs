@@ -1,4 +1,4 @@
-//! `aeterna connect`.
+//! `aeterna connect`: adds, lists, syncs and removes connections to forges.
 
 use std::io::{self, Write};
 use std::time::Duration;

@@ -63,7 +63,6 @@ pub fn token(server: &str) -> Option<Secret> {
     given.or_else(|| Some(of(server).ok()??.token)).map(Secret::new)
 }
 
-/// An exclusive lock on the credentials file.
 pub struct CredentialsLock {
     _file: File,
 }

@@ -243,7 +243,6 @@ async fn show(processes: &mut [Process]) -> Result<(), CommandError> {
     }
 }
 
-/// Asks every node to stop, and waits for them.
 async fn stop(mut processes: Vec<Process>) {
     for process in &mut processes {
         // A node stops when its standard input closes.

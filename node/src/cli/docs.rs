@@ -1,4 +1,4 @@
-//! `aeterna docs`.
+//! `aeterna docs`: prints the documentation that is compiled into the program.
 
 use std::io::{self, Write};
 

@@ -1,4 +1,4 @@
-//! `aeterna credential`.
+//! `aeterna credential`: manages the secrets with which the server fetches private repositories.
 
 use std::fs;
 use std::io::{self, IsTerminal, Read, Write};

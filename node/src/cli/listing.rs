@@ -63,7 +63,6 @@ impl Listing {
         self.shown
     }
 
-    /// Returns the size of the next page, if there is a limit.
     pub fn left(&self) -> Option<u64> {
         self.limit.map(|limit| (limit - self.shown).min(PAGE))
     }
@@ -117,7 +116,6 @@ impl Listing {
     }
 }
 
-/// Returns which lines of each file are printed.
 fn lines(args: &SearchArgs, form: Form) -> Lines {
     let GrepArgs { after_context, before_context, only_matching, max_count, null, .. } = args.grep;
     let count =
@@ -151,7 +149,7 @@ fn check_file(result: &SearchResult) -> Result<(), CommandError> {
     }
 }
 
-/// Warns that the paths for an editor belong to several repositories.
+/// `--vimgrep` prints paths without their repository, so they are ambiguous if there are several repositories.
 fn warn_of_several_repositories(repositories: &BTreeSet<String>) {
     if let (true, Some(first)) = (repositories.len() > 1, repositories.first()) {
         eprintln!(

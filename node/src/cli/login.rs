@@ -1,4 +1,4 @@
-//! `aeterna login` and `aeterna logout`.
+//! `aeterna login` and `aeterna logout`: store and remove the credential for a server.
 
 use std::time::Duration;
 

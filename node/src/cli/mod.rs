@@ -1,4 +1,4 @@
-//! The command line.
+//! The command line: dispatches each command, prints its error, and chooses the exit status.
 
 mod access;
 mod access_args;
@@ -126,7 +126,7 @@ pub fn main() -> ExitCode {
                 explain_problem(problem, query);
             }
             match error {
-                // Status 2 is reserved for a log that was tampered with.
+                // For `audit verify`, status 2 means that the log was tampered with, so other errors give status 1.
                 CommandError::Unverified(_) => Exit::Nothing.into(),
                 _ => Exit::Error.into(),
             }

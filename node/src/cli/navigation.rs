@@ -1,4 +1,4 @@
-//! `aeterna definitions`, `references` and `implementations`.
+//! `aeterna definitions`, `references` and `implementations`: look up the name at a position in a file.
 
 use std::collections::HashSet;
 use std::io::{self, Write};

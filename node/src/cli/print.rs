@@ -31,7 +31,6 @@ pub enum Form {
     Counts,
 }
 
-/// Options that select and format the lines of a file.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Lines {
     /// Number of context lines to print above and below a match; the server may have sent more.
@@ -133,7 +132,7 @@ impl<W: Write> Printer<W> {
         Ok(true)
     }
 
-    /// Returns whether the result belongs to a file that is printed already.
+    /// Returns whether the result's file has already been printed.
     pub fn has(&self, result: &SearchResult) -> bool {
         match self.form {
             Form::Grouped | Form::Plain | Form::Vimgrep => false,
@@ -299,7 +298,6 @@ impl<W: Write> Printer<W> {
             }
         }
         if is_bare {
-            // Only the path matches.
             paint(&mut self.out, PATH, self.colors, &path)?;
             self.out.write_all(b":1:1:")?;
             self.end_line(&path, b"")?;

@@ -1,4 +1,4 @@
-//! `aeterna cluster recover`.
+//! `aeterna cluster recover`: recreates the Raft group after most voters were lost permanently.
 
 use std::fmt::Write as _;
 use std::io::{self, BufRead, IsTerminal, Write};

@@ -1,4 +1,4 @@
-//! `aeterna repo`.
+//! `aeterna repo`: adds, changes, lists and removes repositories, and waits for their jobs.
 
 use std::io::{self, Write};
 use std::path::Path;

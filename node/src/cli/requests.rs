@@ -1,4 +1,4 @@
-//! `aeterna request`.
+//! `aeterna request`: asks for a repository to be added, and decides on such requests.
 
 use std::io::{self, Write};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! `aeterna set` and `aeterna saved`.
+//! `aeterna set` and `aeterna saved`: manage and share repository sets and saved searches.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};

@@ -1,4 +1,4 @@
-//! `aeterna scip`.
+//! `aeterna scip`: uploads, lists and deletes the SCIP indexes of a repository.
 
 use std::fs::File;
 use std::io::{self, Write};

@@ -1,4 +1,4 @@
-//! `aeterna search`.
+//! `aeterna search`: builds the query, fetches the pages of results, and prints notices about the answer.
 
 mod related;
 
@@ -258,7 +258,7 @@ async fn post(client: &Client, mut body: SearchParameters) -> Result<SpooledTemp
     }
 }
 
-/// Returns the exit status. An empty answer is an error if the search was cut short.
+/// An empty answer is an error if the search was cut short.
 fn ended(has_results: bool, is_cut_short: bool) -> Exit {
     if !has_results && is_cut_short {
         eprintln!("aeterna: nothing was found in the part that was searched");
@@ -340,7 +340,6 @@ fn notices(answer: &SearchAnswer) {
     }
 }
 
-/// Formats an entry of `skipped` as a line.
 pub fn skipped_line(skipped: &Skipped) -> String {
     let Skipped { message, items, .. } = skipped;
     let shards: Option<Vec<&str>> = items.iter().map(|item| item.strip_prefix("shard ")).collect();

@@ -1,4 +1,4 @@
-//! The flag `--server`.
+//! The flag `--server`, and its fallbacks: the environment, `client.toml` and the default address.
 
 use clap::error::ErrorKind;
 use clap::{ArgMatches, Args, Command, FromArgMatches};

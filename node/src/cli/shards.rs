@@ -1,4 +1,4 @@
-//! `aeterna shard` and `aeterna node`.
+//! `aeterna shard` and `aeterna node`: move, pin and rebalance shards; drain and remove nodes.
 
 use std::io::{self, Write};
 

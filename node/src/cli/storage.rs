@@ -1,4 +1,4 @@
-//! `aeterna storage`.
+//! `aeterna storage verify`: checks cold storage for missing and damaged files, without a server.
 
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};

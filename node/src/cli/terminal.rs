@@ -1,4 +1,4 @@
-//! Writing to terminals and pipes.
+//! Formats tables and escapes untrusted text, for terminals and for pipes.
 
 use std::io::{self, IsTerminal, Write};
 

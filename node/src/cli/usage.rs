@@ -1,4 +1,4 @@
-//! `aeterna usage`.
+//! `aeterna usage`: prints how often repositories were searched and read.
 
 use reqwest::Method;
 

@@ -1,4 +1,4 @@
-//! The types of the settings for alerts.
+//! Setting types that only alerts use, such as lists of allowed hosts.
 
 use super::values::{Bounds, Setting};
 

@@ -9,7 +9,6 @@ use super::ConfigError;
 
 const MAX_BYTES: u64 = 1 << 20;
 
-/// One `key = value` of the file.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Entry {
     /// The full dotted key.
@@ -17,7 +16,7 @@ pub struct Entry {
     pub value: String,
     /// Whether the value was written without quotes.
     pub bare: bool,
-    /// Line, from 1.
+    /// Line number, from 1.
     pub line: usize,
 }
 

@@ -473,7 +473,6 @@ fn default_data() -> PathBuf {
     home_folder("XDG_DATA_HOME", ".local/share").join("aeterna")
 }
 
-/// Returns the user's configuration folder.
 pub fn folder() -> PathBuf {
     home_folder("XDG_CONFIG_HOME", ".config").join("aeterna")
 }

@@ -1,4 +1,4 @@
-//! `aeterna config show`.
+//! `aeterna config show`: prints the effective value and the source of each setting.
 
 use std::fmt::Write;
 

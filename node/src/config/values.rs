@@ -313,7 +313,6 @@ impl Setting for TenantDays {
     }
 }
 
-/// An IP address without a port.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OptionalAddress(pub Option<IpAddr>);
 

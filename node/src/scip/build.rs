@@ -37,7 +37,7 @@ const MAX_STORED_BYTES: usize = 64 << 20;
 const MAX_HOVER_BYTES: usize = 1024;
 const MAX_NAME_BYTES: usize = 200;
 const LISTED_SKIPPED_FILES: usize = 10;
-/// A file is skipped if more than one in this many of its occurrences are misplaced.
+/// A file is skipped if the share of misplaced occurrences exceeds 1 divided by this number.
 const MISPLACED_ONE_IN: usize = 10;
 /// Indexers that count columns in bytes without declaring so. Other indexers count UTF-16 code
 /// units by default.

@@ -29,7 +29,6 @@ const MAX_UNCHANGED_READS: u32 = 40;
 /// Time limit for releasing the database during shutdown.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Exclusive use of a PostgreSQL database.
 pub struct DatabaseLock {
     catalog: Catalog,
     start: Uuid,

@@ -34,7 +34,7 @@ pub enum FolderError {
     )]
     Foreign {
         path: PathBuf,
-        /// Name of one of the foreign files.
+        /// Name of one of the other program's files.
         found: String,
         /// Name of the setting with the path.
         setting: &'static str,

@@ -1,4 +1,4 @@
-//! Metrics of the evaluation of alerts.
+//! Metrics of the search for new matches of alerts after a push.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;

@@ -1,4 +1,4 @@
-//! Metrics for Prometheus.
+//! The registry that `/metrics` exports for Prometheus, and the methods that update it.
 
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;

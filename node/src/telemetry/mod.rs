@@ -99,7 +99,7 @@ where
     }
 }
 
-/// Logs panics as regular log lines, so that log collectors find them.
+/// Writes panics to the log, so that log collectors find them.
 fn log_panics() {
     std::panic::set_hook(Box::new(|panic| {
         let place = panic.location().map(ToString::to_string).unwrap_or_default();

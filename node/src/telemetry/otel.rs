@@ -35,7 +35,7 @@ pub struct ExporterConfig {
     /// PEM files with this server's key and certificate, for mutual TLS.
     pub identity: Option<(PathBuf, PathBuf)>,
     pub sampler: Sampler,
-    /// Attributes that describe this server.
+    /// OpenTelemetry resource attributes, which identify this server.
     pub resource: BTreeMap<String, String>,
 }
 

@@ -19,7 +19,7 @@ pub fn current() -> Ids {
     CURRENT.try_with(Clone::clone).unwrap_or_default()
 }
 
-/// Runs `work` on this thread as a part of a request.
+/// Runs `work` on this thread, during which [`current`] returns `ids`.
 pub fn for_request<T>(ids: Ids, work: impl FnOnce() -> T) -> T {
     CURRENT.sync_scope(ids, work)
 }

@@ -21,7 +21,7 @@ pub fn is_statement(metadata: &Metadata<'_>) -> bool {
     metadata.is_event() && metadata.target() == TARGET
 }
 
-/// The fields of an event. They contain no values, as statements use bound parameters.
+/// The fields of an `sqlx` event. They reveal no data, because statements use bound parameters.
 #[derive(Default)]
 struct Statement {
     /// The first words of the statement.

@@ -1,4 +1,4 @@
-//! Tests of the delivery of search alerts.
+//! Tests of the delivery of search alerts; `alert_evaluation` tests which matches count as new.
 
 mod failures;
 mod management;

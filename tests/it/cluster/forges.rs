@@ -1,5 +1,3 @@
-//! Tests of forges that are connected to a cluster.
-
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};

@@ -245,7 +245,7 @@ fn a_resumed_node_returns_no_stale_results() {
 #[test]
 fn a_search_follows_the_shards_of_a_silent_node_to_their_new_owners() {
     let repositories = repositories(4);
-    // Searches wait longer for a node than it takes to replace it.
+    // The peer timeout exceeds the heartbeat timeout, so the shards get new owners while a search still waits.
     let cluster = Cluster::start(3, &[SOON, "cluster.peer_timeout_ms=7000"]);
     cluster.settled(0, 3);
     for git in &repositories {
@@ -331,7 +331,7 @@ fn forks_get_the_same_shard_through_any_node() {
     let cluster = Cluster::start(2, &["rebalance.auto=false"]);
     cluster.settled(0, 2);
     cluster.settled(1, 2);
-    // A node chooses another shard until gossip has told it that the preferred one is served.
+    // A node avoids the preferred shard of a new repository until gossip reports that shard as served.
     for node in 0..2 {
         cluster.wait_for(node, "all shards served", |status| {
             let nodes = status["nodes"].as_array().unwrap().iter();

@@ -271,8 +271,8 @@ fn says_it_stops(cluster: &Cluster, node: usize) -> bool {
     ready.status == 503 && ready.text().contains("is stopping")
 }
 
-/// Stops a node through the API while sending requests to it, until it no longer listens. `asks` returns whether its
-/// request was performed.
+/// Stops a node through the API, and calls `asks` repeatedly until the node no longer listens. `asks` sends a request,
+/// and returns whether the node performed it.
 fn stopped_while_asked(cluster: &mut Cluster, node: usize, asks: impl Fn() -> Result<bool> + Sync) {
     let http = cluster.nodes[node].http;
     let done = AtomicUsize::new(0);

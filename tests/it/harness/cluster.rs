@@ -344,7 +344,7 @@ impl Cluster {
         self.nodes.iter().position(|node| node.name == owner).expect(text)
     }
 
-    /// Stops the cluster and returns the exit code.
+    /// Returns the exit code of `cluster dev`.
     pub fn stop(&mut self) -> i32 {
         send_signal(self.child.id(), "-INT");
         self.child.wait().unwrap().code().unwrap_or(-1)

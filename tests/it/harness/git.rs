@@ -28,7 +28,6 @@ impl Git {
         git
     }
 
-    /// Returns the folder of the work tree.
     pub fn path(&self) -> PathBuf {
         self.folder.path().join("owner").join(&self.name)
     }

@@ -21,7 +21,6 @@ impl Remote {
         Self::start("401 Unauthorized", "WWW-Authenticate: Basic realm=\"git\"\r\n", "who are you?")
     }
 
-    /// Starts a host that reports the repository as missing.
     pub fn without_it() -> Self {
         Self::start("404 Not Found", "", "no such repository")
     }

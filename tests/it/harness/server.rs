@@ -226,7 +226,7 @@ impl Server {
         self.wait()
     }
 
-    /// Waits until the server has exited and returns its exit code.
+    /// Returns the exit code.
     pub fn wait(&mut self) -> i32 {
         let deadline = Instant::now() + STOP;
         loop {

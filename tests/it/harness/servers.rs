@@ -89,7 +89,7 @@ impl TcpProxy {
         self.state.lock().unwrap().silent.store(true, Ordering::SeqCst);
     }
 
-    /// Forwards new connections again.
+    /// Forwards new connections again after `cut` or `stall`.
     pub fn reconnect(&self) {
         let state = &mut *self.state.lock().unwrap();
         state.is_cut = false;
@@ -110,7 +110,7 @@ fn pass_on(mut from: TcpStream, mut to: TcpStream, silent: &AtomicBool) {
     }
 }
 
-/// A new database on the test runner's PostgreSQL server. It is deleted with the server.
+/// A new database on the test runner's PostgreSQL server. It is never dropped, as that server is temporary.
 pub struct Database {
     runtime: Runtime,
     url: String,

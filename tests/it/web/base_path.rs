@@ -42,7 +42,7 @@ fn pages_and_commands_work_below_a_path() {
         for link in all {
             assert!(link.starts_with("/search/"), "{path} links to {link}");
         }
-        // Form actions are left out, because they have to be submitted.
+        // The `action` URLs of forms are not requested, because they expect a submitted form.
         for link in links(&text, &["href", "src"]) {
             assert_eq!(server.get(&link.replace("&#38;", "&")).status / 100, 2, "{link}");
         }

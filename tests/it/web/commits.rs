@@ -1,5 +1,3 @@
-//! Tests of the pages of commits and comparisons.
-
 use std::process::Command;
 
 use super::{assert_has, page};

@@ -159,7 +159,7 @@ pub(super) fn in_graphql(result: &SearchResult, change: &Change, page: &str) -> 
     })
 }
 
-/// Keeps a text from being read as Markdown.
+/// Escapes the characters that Markdown would interpret.
 fn escaped(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     for c in text.chars() {

@@ -44,7 +44,6 @@ fn whole(chunk: &Chunk) -> ZoektChunk {
     }
 }
 
-/// Builds the chunk for matches in a file's name.
 pub(super) fn name_chunk(path: Vec<u8>, ranges: &[Span]) -> ZoektChunk {
     let at = |offset: u64| ZoektLocation {
         byte_offset: offset,
