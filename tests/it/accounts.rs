@@ -114,7 +114,7 @@ fn readers_of_a_repository_find_its_people() {
 }
 
 #[test]
-fn all_kinds_are_one_list_whatever_its_pages_hold() {
+fn all_kinds_form_one_list_at_any_page_size() {
     let forge = Forge::start();
     let server = Server::start_with(&ServerOptions::set(&[PLAIN]));
     forge.add_credential(&server, "");

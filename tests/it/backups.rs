@@ -112,7 +112,7 @@ fn a_folder_with_other_files_is_not_taken_for_a_copy() {
 /// Nodes that start with an empty database create a new cluster. A restore may replace that empty cluster, but not a
 /// cluster with data.
 #[test]
-fn only_an_unused_cluster_makes_way_for_a_backup() {
+fn a_restore_replaces_only_an_unused_cluster() {
     let backups = Backups::new();
     let claim = backups.path("bucket/cluster.json");
     let (ours, theirs) = ("{\"cluster\": \"ours\"}", "{\"cluster\": \"theirs\"}");

@@ -324,7 +324,7 @@ pub fn long_search(number: usize, seconds: u64) -> String {
 }
 
 #[test]
-fn a_search_within_one_file_keeps_to_its_time_limit_and_lets_others_pass() {
+fn a_long_search_in_one_file_times_out_and_blocks_no_other() {
     let git = log_repository();
     let server = Server::start();
     server.add_whole(&git.url());

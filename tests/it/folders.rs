@@ -26,7 +26,7 @@ fn refused(data: &Path, settings: &[&str], reasons: &[&str]) {
 }
 
 #[test]
-fn folders_of_something_else_are_refused_by_name() {
+fn folders_of_other_programs_are_refused_and_named() {
     for (file, folder) in [
         ("repositories/tmp-draft/chapter.txt", "repositories"),
         ("repositories/01a2a084-a235-7771-ae9b-dec930bd743d/photo.jpg", "repositories"),

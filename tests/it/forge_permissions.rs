@@ -99,7 +99,7 @@ fn an_option_that_is_not_named_keeps_its_value() {
 }
 
 #[test]
-fn a_private_repository_is_hidden_whatever_leads_to_it() {
+fn a_private_repository_is_hidden_under_every_name_and_connection() {
     let fixture = Fixture::start(&[]);
     let [app, other] = [fixture.repository(1, "acme/app"), fixture.repository(9, "acme/other")];
     fixture.shown_to_ann("acme/other");

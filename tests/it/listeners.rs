@@ -229,7 +229,7 @@ fn get(address: SocketAddr, path: &str) -> Reply {
 }
 
 /// Starts a server with a listener for probes and metrics, and returns its address, too.
-fn watched() -> (Server, SocketAddr) {
+fn server_with_probe_listener() -> (Server, SocketAddr) {
     let server = Server::start_with(&ServerOptions::set(&["operations.listen=127.0.0.1:0"]));
     let facts = fs::read(server.data().join("server.json")).unwrap();
     let facts: Value = serde_json::from_slice(&facts).unwrap();
@@ -238,8 +238,8 @@ fn watched() -> (Server, SocketAddr) {
 }
 
 #[test]
-fn probes_and_metrics_have_a_listener_that_names_nobody_and_serves_nothing_else() {
-    let (server, operations) = watched();
+fn the_probe_listener_serves_only_probes_and_anonymous_metrics() {
+    let (server, operations) = server_with_probe_listener();
     assert_eq!(get(operations, "/livez").json()["status"], "alive");
     assert_eq!(get(operations, "/readyz").json(), serde_json::json!({"status": "ready"}));
 
@@ -293,7 +293,7 @@ fn probes_work_while_a_node_waits_for_its_database() {
 
 #[test]
 fn probes_work_until_a_stopping_node_has_answered() {
-    let (mut server, operations) = watched();
+    let (mut server, operations) = server_with_probe_listener();
     let waiting = request_without_end(server.address, "/api/v1/search");
     server.signal("-TERM");
     wait_for("the API still takes connections", || TcpStream::connect(server.address).err());

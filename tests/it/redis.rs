@@ -114,7 +114,7 @@ fn a_token_is_confirmed_once_for_many_searches() {
 }
 
 #[test]
-fn what_has_changed_is_found_by_the_next_search() {
+fn the_next_search_after_a_change_is_not_stale() {
     let (redis, git) = (Redis::start(&[]), haystack());
     let server = server(&redis.url());
     let id = server.add_whole(&git.url())["id"].as_str().unwrap().to_owned();

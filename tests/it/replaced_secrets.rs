@@ -13,7 +13,7 @@ fn secret(number: usize) -> String {
 }
 
 #[test]
-fn a_replaced_secret_works_at_once_and_the_one_before_no_longer() {
+fn a_replaced_secret_takes_effect_without_a_restart() {
     let [.., address, _] = server(POSTGRES);
     let (database, proxy) = (Database::new(), TcpProxy::to(address.parse().unwrap()));
     let (redis, folder) = (Redis::start(&[]), tempfile::tempdir().unwrap());

@@ -117,7 +117,7 @@ fn branches_are_chosen_by_globs_and_searched_by_name() {
 }
 
 #[test]
-fn what_is_left_out_is_listed_with_the_reason() {
+fn files_that_are_not_indexed_are_listed_with_the_reason() {
     let git = Git::new("shop");
     git.write("logo.bin", b"\0binary");
     git.write("big.txt", &b"large text\n".repeat(200));

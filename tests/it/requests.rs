@@ -186,7 +186,7 @@ fn the_requester_can_cancel_a_request() {
 }
 
 #[test]
-fn without_access_control_one_person_does_both() {
+fn without_access_control_one_person_requests_and_approves() {
     let (git, server) = (repository("home"), Server::start());
     let body = json!({"url": git.url(), "reason": "needed"});
     let created = server.post("/api/v1/requests", &body);
@@ -205,7 +205,7 @@ fn without_access_control_one_person_does_both() {
 }
 
 #[test]
-fn what_cannot_be_requested_is_refused_with_the_reason() {
+fn invalid_requests_are_refused_with_the_reason() {
     let (git, server) = (repository("fine"), Server::start());
     let refuse = |change: Value, status, code| {
         let mut body = json!({"url": git.url(), "reason": "needed"});

@@ -42,7 +42,7 @@ fn large_repository(name: &str) -> Git {
 }
 
 /// Returns a counter, or 0 if it is still missing.
-fn counted(cluster: &Cluster, node: usize, name: &str) -> f64 {
+fn counter_value(cluster: &Cluster, node: usize, name: &str) -> f64 {
     cluster.metric(node, name).unwrap_or(0.0)
 }
 
@@ -54,7 +54,7 @@ fn memory(pid: u64) -> u64 {
 }
 
 /// Sends a search and reads only the start of the response.
-fn begun(cluster: &Cluster, node: usize, target: &str) -> (TcpStream, Vec<u8>) {
+fn start_search(cluster: &Cluster, node: usize, target: &str) -> (TcpStream, Vec<u8>) {
     let mut client = TcpStream::connect(cluster.nodes[node].http).unwrap();
     client.set_read_timeout(Some(PATIENCE)).unwrap();
     let request = format!("GET {target} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
@@ -82,7 +82,7 @@ fn a_long_answer_goes_on_when_an_owner_is_killed_while_it_is_read() {
     assert_eq!(before["stats"]["documentCount"]["value"], DOCUMENTS + 3 * 3);
 
     let held = memory(cluster.nodes[via].pid);
-    let (mut client, mut read) = begun(&cluster, via, target);
+    let (mut client, mut read) = start_search(&cluster, via, target);
     // The client does not read, so the nodes stop sending and buffer little.
     cluster.wait_until("waiting for its client", || {
         let before = memory(cluster.nodes[via].pid);
@@ -102,7 +102,7 @@ fn a_long_answer_goes_on_when_an_owner_is_killed_while_it_is_read() {
     }
     let same = after["results"] == before["results"];
     assert!(same, "{} results", after["results"].as_array().unwrap().len());
-    let broken = counted(&cluster, via, "code_search_search_parts_total{outcome=\"broken\"}");
+    let broken = counter_value(&cluster, via, "code_search_search_parts_total{outcome=\"broken\"}");
     assert!(broken > 0.0, "it was over before the node was killed");
 }
 
@@ -193,7 +193,7 @@ fn a_replica_answers_for_a_slow_node() {
     for _ in 0..20 {
         assert_eq!(comparable_answer(&ask()), before);
     }
-    assert_eq!(counted(&cluster, 0, "code_search_hedges_total{outcome=\"won\"}"), 0.0);
+    assert_eq!(counter_value(&cluster, 0, "code_search_hedges_total{outcome=\"won\"}"), 0.0);
     cluster.signal(1, "-STOP");
     let asked = Instant::now();
     let answer = ask();
@@ -201,11 +201,11 @@ fn a_replica_answers_for_a_slow_node() {
     cluster.signal(1, "-CONT");
     assert_eq!(comparable_answer(&answer), before);
     assert!(elapsed < Duration::from_secs(5), "{elapsed:?}");
-    assert_eq!(counted(&cluster, 0, "code_search_hedges_total{outcome=\"won\"}"), 1.0);
+    assert_eq!(counter_value(&cluster, 0, "code_search_hedges_total{outcome=\"won\"}"), 1.0);
     // Dashboards can identify the slow node.
     let slow = &cluster.nodes[1].name;
     let waited = format!("code_search_search_part_wait_seconds_sum{{node=\"{slow}\"}}");
-    cluster.wait_until("counted as slow", || counted(&cluster, 0, &waited) > 1.0);
+    cluster.wait_until("counted as slow", || counter_value(&cluster, 0, &waited) > 1.0);
 }
 
 #[test]
@@ -217,7 +217,7 @@ fn a_search_ends_on_every_node_when_its_client_leaves() {
     let owner = cluster.owner_of(0, "owner/large");
     let via = (owner + 1) % 3;
     let running = || cluster.metric(owner, "code_search_parts_running").unwrap();
-    let (client, _) = begun(&cluster, via, "/api/v1/search?q=haystack+count:all");
+    let (client, _) = start_search(&cluster, via, "/api/v1/search?q=haystack+count:all");
     assert_eq!(running(), 1.0, "nobody reads what is left of it");
     drop(client);
     cluster.wait_until("ended", || running() == 0.0);
@@ -250,7 +250,7 @@ fn a_page_is_full_even_if_one_node_has_all_its_results() {
             cursor = format!("&cursor={next}");
         }
     };
-    let resumed = || counted(&cluster, via, "code_search_search_parts_resumed_total");
+    let resumed = || counter_value(&cluster, via, "code_search_search_parts_resumed_total");
     assert_eq!(resumed(), 0.0);
     // For a page of 40, each node sends 20 results at first.
     for (size, at_least) in [(40, 1.0), (150, 1.0), (7, 20.0)] {
@@ -272,14 +272,14 @@ fn parts_of_too_many_searches_are_refused_and_the_node_is_left_alone() {
     let query = escape(&long_search(0, 60));
     let request = format!("GET /api/v1/search?q={query} HTTP/1.1\r\nHost: localhost\r\n\r\n");
     client.write_all(request.as_bytes()).unwrap();
-    let running = || counted(&cluster, owner, "code_search_parts_running");
+    let running = || counter_value(&cluster, owner, "code_search_parts_running");
     cluster.wait_until("searched", || running() == 1.0);
     for _ in 0..3 {
         let refused = cluster.search(via, "haystack", "");
         refused.assert_problem(429, "too-many-searches");
         assert!(refused.header("retry-after").is_some());
     }
-    let shed = counted(&cluster, via, "code_search_search_parts_total{outcome=\"shed\"}");
+    let shed = counter_value(&cluster, via, "code_search_search_parts_total{outcome=\"shed\"}");
     assert!(shed > 0.0, "each time the node was asked that had said that it is busy");
     drop(client);
     cluster.wait_until("answered", || cluster.search(via, "haystack count:1", "").status == 200);

@@ -74,7 +74,7 @@ fn a_repository_that_cannot_be_indexed_does_not_stop_the_server() {
 }
 
 #[test]
-fn the_server_file_says_where_it_is_and_goes_with_it() {
+fn the_server_file_has_the_address_and_is_removed_at_exit() {
     let data = tempfile::tempdir().unwrap();
     let mut server = Server::start_in(data.path(), &ServerOptions::default());
     let path = data.path().join("server.json");

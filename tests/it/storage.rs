@@ -33,7 +33,7 @@ fn files(folder: &Path, part: &str) -> Vec<PathBuf> {
 }
 
 #[test]
-fn an_audit_finds_what_is_broken_and_what_is_garbage() {
+fn verification_finds_damaged_and_unreferenced_files() {
     let folder = tempfile::tempdir().unwrap();
     let cold = folder.path().join("cold");
     let refused = verify(&cold, &[]);

@@ -57,7 +57,7 @@ struct ConnectionState {
     /// When an outage was last logged.
     logged_at: Option<Instant>,
     /// Whether to log the next successful connection.
-    is_awaited: bool,
+    log_next_connection: bool,
 }
 
 #[derive(Clone)]
@@ -80,8 +80,12 @@ impl Redis {
     ///
     /// Outside of a Tokio runtime.
     pub fn connect(servers: Vec<Url>, password: Option<PathBuf>) -> Self {
-        let state =
-            ConnectionState { connection: None, is_up: false, logged_at: None, is_awaited: true };
+        let state = ConnectionState {
+            connection: None,
+            is_up: false,
+            logged_at: None,
+            log_next_connection: true,
+        };
         let shared = Arc::new(Shared {
             servers,
             password,
@@ -155,7 +159,7 @@ impl Shared {
     fn log_outage(&self, reason: &str) {
         let mut state = self.state.lock();
         if is_due(&mut state.logged_at) {
-            state.is_awaited = true;
+            state.log_next_connection = true;
             tracing::warn!(reason, "Redis is unavailable; requests continue without it");
         }
     }
@@ -174,7 +178,7 @@ impl Shared {
                 Ok(connection) => {
                     let mut state = self.state.lock();
                     (state.connection, state.is_up) = (Some(connection), true);
-                    if std::mem::take(&mut state.is_awaited) {
+                    if std::mem::take(&mut state.log_next_connection) {
                         tracing::info!("Redis is available");
                     }
                     return;

@@ -146,7 +146,7 @@ impl Search<'_> {
             found.write_to(&mut out)?;
             out.write_all(b"\n")?;
             out.flush()?;
-            return Ok(ended(has_results, is_cut));
+            return Ok(exit_status(has_results, is_cut));
         }
         // The counts on the first page cover the results of all pages.
         let mut rest = found.rest.clone();
@@ -169,7 +169,7 @@ impl Search<'_> {
         out.write_all(&api_json(&rest)[START.len()..])?;
         out.write_all(b"\n")?;
         out.flush()?;
-        Ok(ended(has_results, is_cut))
+        Ok(exit_status(has_results, is_cut))
     }
 
     async fn text(&self, typed: &str) -> Result<Exit, CommandError> {
@@ -190,7 +190,7 @@ impl Search<'_> {
             let mut found = self.ask(&query, listing.left(), cursor.take()).await?;
             is_cut |= is_cut_short(&found.rest);
             if std::mem::take(&mut is_first) {
-                notices(&found.rest);
+                print_notices(&found.rest);
                 related = std::mem::take(&mut found.rest.related);
                 let corrected = found.rest.corrected.take().filter(|_| !args.explain);
                 if let Some(corrected) = corrected {
@@ -202,7 +202,7 @@ impl Search<'_> {
                 }
             }
             if is_about {
-                return about(args, &found.rest, found.results > 0);
+                return print_facets_or_plan(args, &found.rest, found.results > 0);
             }
             listing.page(&mut found)?;
             let wants_more = wants_all || listing.left().is_some_and(|left| left > 0);
@@ -225,9 +225,9 @@ impl Search<'_> {
             }
             self.related(&related, shown > 0)?;
             if is_for_people && args.cursor.is_none() {
-                others(client, typed, shown == 0).await;
+                print_other_counts(client, typed, shown == 0).await;
             }
-            return Ok(ended(shown > 0, is_cut));
+            return Ok(exit_status(shown > 0, is_cut));
         }
     }
 
@@ -259,7 +259,7 @@ async fn post(client: &Client, mut body: SearchParameters) -> Result<SpooledTemp
 }
 
 /// An empty answer is an error if the search was cut short.
-fn ended(has_results: bool, is_cut_short: bool) -> Exit {
+fn exit_status(has_results: bool, is_cut_short: bool) -> Exit {
     if !has_results && is_cut_short {
         eprintln!("aeterna: nothing was found in the part that was searched");
         return Exit::Error;
@@ -303,7 +303,7 @@ fn parameters(
 }
 
 /// Prints the facets or the explanation instead of the results.
-fn about(
+fn print_facets_or_plan(
     args: &SearchArgs,
     answer: &SearchAnswer,
     has_results: bool,
@@ -316,11 +316,11 @@ fn about(
         print::explain(&mut out, explain)?;
     }
     out.flush()?;
-    Ok(ended(has_results, is_cut_short(answer)))
+    Ok(exit_status(has_results, is_cut_short(answer)))
 }
 
 /// Prints alerts and skipped items to standard error, so that they do not end up in a pipe.
-fn notices(answer: &SearchAnswer) {
+fn print_notices(answer: &SearchAnswer) {
     for (index, alert) in answer.alerts.iter().enumerate() {
         eprintln!("note: {}", printable(alert.message.as_bytes()));
         // A rewrite that several alerts share is printed after the last of them.
@@ -358,7 +358,7 @@ pub fn skipped_line(skipped: &Skipped) -> String {
 
 /// Prints how many issues, pull requests, wiki pages and accounts match the query of a code search, if any. If no code
 /// was found, also counts the changes that added or removed the text.
-async fn others(client: &Client, query: &str, is_empty: bool) {
+async fn print_other_counts(client: &Client, query: &str, is_empty: bool) {
     if engine::about(query) != About::Code || engine::history_kind(query).is_some() {
         return;
     }
@@ -417,8 +417,8 @@ mod tests {
             (&["fileNotIndexed"], Exit::Nothing),
             (&["revisionNotIndexed"], Exit::Nothing),
         ] {
-            assert_eq!(ended(false, is_cut_short(&answer(reasons))), expected, "{reasons:?}");
-            assert_eq!(ended(true, is_cut_short(&answer(reasons))), Exit::Success);
+            assert_eq!(exit_status(false, is_cut_short(&answer(reasons))), expected, "{reasons:?}");
+            assert_eq!(exit_status(true, is_cut_short(&answer(reasons))), Exit::Success);
         }
     }
 

@@ -241,7 +241,7 @@ impl Items<'_> {
             let detail = format!("a description is one line of at most {MAX_TEXT} characters");
             return Err(Problem::parameter("description", detail));
         }
-        let sharing = stored(&sharing)?;
+        let sharing = encode_sharing(&sharing)?;
         let owner = self.authorize(&reference, "save").await?;
         let item = SavedItem {
             tenant: self.caller.tenant.clone(),
@@ -357,7 +357,7 @@ impl Items<'_> {
 }
 
 /// Validates sharing settings, and serialises them for the catalog.
-fn stored(sharing: &Sharing) -> Result<String, Problem> {
+fn encode_sharing(sharing: &Sharing) -> Result<String, Problem> {
     let mut names = sharing.people.iter().chain(&sharing.groups);
     if names.clone().count() > MAX_SHARES || !names.all(|name| is_name(name)) {
         let detail = format!(

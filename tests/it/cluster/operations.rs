@@ -43,7 +43,7 @@ fn owned_by(shards: &[Value], node: &str) -> usize {
 }
 
 /// Waits until every shard is served and `wanted` accepts the list of shards.
-fn until_owners(cluster: &Cluster, via: usize, what: &str, wanted: impl Fn(&[Value]) -> bool) {
+fn wait_for_owners(cluster: &Cluster, via: usize, what: &str, wanted: impl Fn(&[Value]) -> bool) {
     cluster.wait_for(via, what, |status| {
         let shards = shards(cluster, via);
         status["moves"].as_array().unwrap().is_empty()
@@ -76,7 +76,7 @@ fn shards_are_moved_pinned_and_balanced() {
         let moved = code_search(&cluster, 1, &["shard", "move", &number.to_string(), "node-1"]);
         assert_eq!(moved.code, 0, "{moved:?} {shard}");
     }
-    until_owners(&cluster, 2, "all on one node", |shards| owned_by(shards, "node-1") == 12);
+    wait_for_owners(&cluster, 2, "all on one node", |shards| owned_by(shards, "node-1") == 12);
     // The test compares the plans of two nodes, so both must have received the same shard sizes.
     cluster.wait_until("of one mind", || shards(&cluster, 0) == shards(&cluster, 1));
     let moves = 12 - owned_by(&first, "node-1") as u64;
@@ -100,14 +100,14 @@ fn shards_are_moved_pinned_and_balanced() {
     assert_eq!(owned_by(&shards(&cluster, 0), "node-1"), 12, "a dry run moved something");
     let begun = done(&code_search(&cluster, 1, &["shard", "rebalance", "--json"]));
     assert_eq!(begun["moves"], plan["moves"], "another plan than the one that was shown");
-    until_owners(&cluster, 0, "balanced", |shards| {
+    wait_for_owners(&cluster, 0, "balanced", |shards| {
         ["node-1", "node-2", "node-3"].iter().all(|node| owned_by(shards, node) <= 5)
     });
     assert_eq!(shards(&cluster, 0)[5]["owner"], "node-1");
     assert_eq!(found(&cluster.search(1, QUERY, "").json()), found(&before));
     let moved = code_search(&cluster, 0, &["shard", "pin", "5", "node-3"]);
     assert_eq!(moved.code, 0, "{moved:?}");
-    until_owners(&cluster, 1, "where it is pinned", |shards| shards[5]["owner"] == "node-3");
+    wait_for_owners(&cluster, 1, "where it is pinned", |shards| shards[5]["owner"] == "node-3");
     let unpinned = done(&code_search(&cluster, 0, &["shard", "pin", "5", "--json"]));
     assert_eq!(unpinned["pin"], Value::Null);
 
@@ -161,7 +161,7 @@ fn shards_are_rebalanced_automatically() {
         assert_eq!(moved.code, 0, "{moved:?}");
     }
     // Rebalancing runs at intervals, and moves few shards at a time.
-    until_owners(&cluster, 2, "balanced", |shards| {
+    wait_for_owners(&cluster, 2, "balanced", |shards| {
         ["node-1", "node-2", "node-3"].iter().all(|node| owned_by(shards, node) <= 5)
     });
 }
@@ -199,7 +199,7 @@ fn a_node_is_drained_stopped_and_forgotten() {
     let before = cluster.search(0, QUERY, "").json();
     let drained = code_search(&cluster, 0, &["node", "drain", "node-3"]);
     assert_eq!(drained.code, 0, "{drained:?}");
-    until_owners(&cluster, 0, "drained", |shards| owned_by(shards, "node-3") == 0);
+    wait_for_owners(&cluster, 0, "drained", |shards| owned_by(shards, "node-3") == 0);
     let node_3 = |status: &Value| status["nodes"][2].clone();
     assert_eq!(node_3(&cluster.status(0))["state"], "draining");
     refused(&code_search(&cluster, 0, &["shard", "move", "1", "node-3"]), "node-3");
@@ -211,10 +211,10 @@ fn a_node_is_drained_stopped_and_forgotten() {
     assert_eq!(node_3(&cluster.status(1))["state"], "alive");
     let moved = code_search(&cluster, 0, &["shard", "move", "1", "node-3"]);
     assert_eq!(moved.code, 0, "{moved:?}");
-    until_owners(&cluster, 0, "moved", |shards| owned_by(shards, "node-3") > 0);
+    wait_for_owners(&cluster, 0, "moved", |shards| owned_by(shards, "node-3") > 0);
     refused(&code_search(&cluster, 0, &["node", "undrain", "node-9"]), "there is no node");
     assert_eq!(code_search(&cluster, 0, &["node", "drain", "node-3"]).code, 0);
-    until_owners(&cluster, 0, "drained again", |shards| owned_by(shards, "node-3") == 0);
+    wait_for_owners(&cluster, 0, "drained again", |shards| owned_by(shards, "node-3") == 0);
     cluster.signal(2, "-TERM");
     assert_eq!(cluster.ended(2), "exit status: 0");
     cluster.wait_for(0, "gone", |status| {
@@ -245,7 +245,7 @@ fn a_signal_hands_everything_over_before_the_node_ends() {
     assert_eq!(cluster.ended(0), "exit status: 0");
     let owners = shards(&cluster, 1);
     assert_eq!(owned_by(&owners, "node-1"), 0, "{owners:?}");
-    until_owners(&cluster, 1, "served by those who are left", |_| true);
+    wait_for_owners(&cluster, 1, "served by those who are left", |_| true);
     // The stopped node remains a voter, and restarts with the same disk.
     let status = cluster.status(1);
     assert!(status["raft"]["voters"].as_array().unwrap().contains(&json!("node-1")), "{status}");
@@ -273,7 +273,11 @@ fn says_it_stops(cluster: &Cluster, node: usize) -> bool {
 
 /// Stops a node through the API, and calls `asks` repeatedly until the node no longer listens. `asks` sends a request,
 /// and returns whether the node performed it.
-fn stopped_while_asked(cluster: &mut Cluster, node: usize, asks: impl Fn() -> Result<bool> + Sync) {
+fn stop_during_requests(
+    cluster: &mut Cluster,
+    node: usize,
+    asks: impl Fn() -> Result<bool> + Sync,
+) {
     let http = cluster.nodes[node].http;
     let done = AtomicUsize::new(0);
     let count = || done.load(Ordering::Acquire);
@@ -307,23 +311,23 @@ fn searches_through_a_node_that_drains_are_whole_until_it_ends() {
     let before = found(&cluster.search(2, QUERY, "").json());
     let http = cluster.nodes[2].http;
     let target = "/api/v1/search?q=haystack+count:all&requireComplete=true";
-    stopped_while_asked(&mut cluster, 2, || {
+    stop_during_requests(&mut cluster, 2, || {
         let reply = Request::new("GET", target).try_send(http)?;
         assert_eq!(reply.status, 200, "{}", reply.text());
         assert_eq!(found(&reply.json()), before);
         Ok(true)
     });
-    until_owners(&cluster, 0, "handed over", |shards| owned_by(shards, "node-3") == 0);
+    wait_for_owners(&cluster, 0, "handed over", |shards| owned_by(shards, "node-3") == 0);
 }
 
 #[test]
-fn what_is_added_through_a_node_that_drains_is_not_lost() {
+fn repositories_added_through_a_draining_node_are_not_lost() {
     let mut cluster = Cluster::start(3, &["cluster.heartbeat_timeout_seconds=120"]);
     cluster.settled(0, 3);
     cluster.settled(2, 3);
     let http = cluster.nodes[2].http;
     let added = Mutex::new(Vec::new());
-    stopped_while_asked(&mut cluster, 2, || {
+    stop_during_requests(&mut cluster, 2, || {
         let name = format!("added{}", added.lock().unwrap().len());
         let git = Git::with_files(&name, &[("a.txt", b"haystack\n")]);
         let add = Request::new("POST", "/api/v1/repos").json(&json!({"url": git.url()}));

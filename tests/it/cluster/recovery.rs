@@ -16,7 +16,7 @@ fn recover(cluster: &Cluster, node: usize, flags: &[&str]) -> Ran {
 }
 
 /// Starts three voters with repositories in cold storage, and returns their answer to a search.
-fn filled(path: std::path::PathBuf) -> (Cluster, Value) {
+fn cluster_with_repositories(path: std::path::PathBuf) -> (Cluster, Value) {
     let cluster = Cluster::start_in(path, 3, &[SOON]);
     cluster.settled(0, 3);
     for (number, git) in repositories(4).iter().enumerate() {
@@ -53,7 +53,7 @@ fn is_whole_again(path: std::path::PathBuf, before: &Value) {
 fn one_survivor_of_three_voters_recovers_the_cluster() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().to_owned();
-    let (mut cluster, before) = filled(path.clone());
+    let (mut cluster, before) = cluster_with_repositories(path.clone());
     let status = cluster.status(0);
     let leader = status["raft"]["leader"].as_str().unwrap();
     let leader = cluster.nodes.iter().position(|node| node.name == leader).unwrap();
@@ -132,7 +132,7 @@ fn one_survivor_of_three_voters_recovers_the_cluster() {
 fn a_cluster_is_recovered_from_no_disk_at_all() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().to_owned();
-    let (mut cluster, before) = filled(path.clone());
+    let (mut cluster, before) = cluster_with_repositories(path.clone());
     for node in 0..3 {
         cluster.kill(node);
         std::fs::remove_dir_all(cluster.data(node)).unwrap();
@@ -147,7 +147,7 @@ fn a_cluster_is_recovered_from_no_disk_at_all() {
 #[test]
 fn a_running_node_recovers_the_cluster_when_the_lost_voters_are_named() {
     let folder = tempfile::tempdir().unwrap();
-    let (mut cluster, before) = filled(folder.path().to_owned());
+    let (mut cluster, before) = cluster_with_repositories(folder.path().to_owned());
     let recover = |cluster: &Cluster, flags: &[&str]| {
         let command = ["cluster", "recover", "--yes"];
         cluster.cli(0, &command.iter().chain(flags).copied().collect::<Vec<_>>())

@@ -25,7 +25,7 @@ fn founder(cluster: &Cluster, http: SocketAddr, s3: &TcpProxy, database: &str) -
 
 /// Waits until a node reports that it is not ready, with this reason.
 #[track_caller]
-fn waits(cluster: &Cluster, http: SocketAddr, what: &str) {
+fn wait_until_not_ready(cluster: &Cluster, http: SocketAddr, what: &str) {
     let says_so = |ready: Reply| ready.status == 503 && ready.text().contains(what);
     let ask = || Request::new("GET", "/readyz").try_send(http);
     cluster.wait_until(&format!("waiting for {what}"), || ask().is_ok_and(says_so));
@@ -75,7 +75,7 @@ fn a_node_that_has_waited_for_cold_storage_begins_when_it_is_there() {
     let folder = tempfile::tempdir().unwrap();
     let database = format!("sqlite://{}/catalog.db", folder.path().display());
     let mut extra_node = founder(&cluster, http, &s3, &database);
-    waits(&cluster, http, "waits for cold storage");
+    wait_until_not_ready(&cluster, http, "waits for cold storage");
     assert!(extra_node.facts().is_null(), "it says that it is open: {}", extra_node.facts());
     s3.reconnect();
     let ready = || Request::new("GET", "/readyz").try_send(http);
@@ -96,9 +96,9 @@ fn a_node_waits_for_one_thing_after_another_and_ends_when_it_is_asked_to() {
         s3.cut();
         let database = format!("postgres://someone:secret@{}/some", free_address());
         let mut extra_node = founder(&cluster, http, &s3, &database);
-        waits(&cluster, http, "waits for cold storage");
+        wait_until_not_ready(&cluster, http, "waits for cold storage");
         s3.reconnect();
-        waits(&cluster, http, "waits for the database");
+        wait_until_not_ready(&cluster, http, "waits for the database");
         let ready = Request::new("GET", "/readyz").send(http);
         let problem = ready.assert_problem(503, "not-ready");
         assert!(!problem["detail"].as_str().unwrap().contains("secret"), "{problem}");
@@ -136,7 +136,7 @@ fn a_permanent_startup_error_ends_a_node() {
 }
 
 #[test]
-fn a_node_alone_does_not_wait_for_its_database() {
+fn a_server_without_a_cluster_does_not_wait_for_its_database() {
     let folder = tempfile::tempdir().unwrap();
     let database = format!("database_url=postgres://someone:secret@{}/some", free_address());
     let mut command = aeterna(&["serve", "--listen", "127.0.0.1:0", "--set", &database]);

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use anstyle::Style;
 
-use super::{Search, about, ended, is_cut_short, notices};
+use super::{Search, exit_status, is_cut_short, print_facets_or_plan, print_notices};
 use crate::api::search::SearchResult;
 use crate::cli::listing::Listing;
 use crate::cli::terminal::{paint, use_colors};
@@ -27,10 +27,10 @@ impl Search<'_> {
             let answer = self.ask(query, listing.left(), cursor.take()).await?.rest;
             is_cut |= is_cut_short(&answer);
             if std::mem::take(&mut is_first) {
-                notices(&answer);
+                print_notices(&answer);
             }
             if args.facets || args.explain {
-                return about(args, &answer, !answer.related.is_empty());
+                return print_facets_or_plan(args, &answer, !answer.related.is_empty());
             }
             listing.passages(&answer.related)?;
             let wants_more = wants_all || listing.left().is_some_and(|left| left > 0);
@@ -43,7 +43,7 @@ impl Search<'_> {
             if cursor.is_some() {
                 eprintln!("showing the best {shown} files; use --limit N for more");
             }
-            return Ok(ended(shown > 0, is_cut));
+            return Ok(exit_status(shown > 0, is_cut));
         }
     }
 
