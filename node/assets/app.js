@@ -1,22 +1,22 @@
-// What pages gain where scripts run: results while typing, completion, keys, ranges of lines. No page needs it.
+// Helpers for the other scripts, keyboard shortcuts, copy buttons and live pages. Every page also works without scripts.
 'use strict';
 
 const $ = (selector, within = document) => within.querySelector(selector);
 const $$ = (selector, within = document) => [...within.querySelectorAll(selector)];
 const box = $('#q');
-// The server may be below a path of its host.
+// The server may run under a base path.
 const home = $('.home')?.getAttribute('href') ?? '/';
 const pageOf = (query) => (query.trim() ? `${home}search?q=${encodeURIComponent(query)}` : home);
 const isPlain = (click) => !(click.ctrlKey || click.metaKey || click.shiftKey || click.altKey);
 
-/** Makes an element. Strings among its children become text. */
+/** Creates an element. String children become text nodes. */
 function make(tag, properties, ...children) {
   const element = Object.assign(document.createElement(tag), properties);
   element.append(...children);
   return element;
 }
 
-/** Browsers may refuse to store anything; settings then last as long as the page. */
+/** Fallback for browsers that refuse storage; these settings last until the page is closed. */
 const settings = new Map();
 
 /** Returns a setting of this browser, after changing it if a value is given. */
@@ -30,7 +30,7 @@ function setting(name, value) {
   }
 }
 
-/** Runs a function once nothing has called for it for so many milliseconds. */
+/** Debounces `run`: it runs once `delay` milliseconds have passed without a call. */
 function after(delay, run) {
   let timer;
   return (...values) => {
@@ -39,7 +39,7 @@ function after(delay, run) {
   };
 }
 
-/** Runs a function at once, and again after so many milliseconds if it was called for since: the last call counts. */
+/** Throttles `run`: the first call runs at once, and the last call within `delay` milliseconds runs afterwards. */
 function atMostEvery(delay, run) {
   let timer;
   let last;
@@ -57,7 +57,7 @@ function atMostEvery(delay, run) {
   };
 }
 
-/** Fetches a part of a page. A later call ends an earlier one, so an old answer never replaces a newer one. */
+/** Returns a fetch function that aborts its previous request, so an old response never replaces a newer one. */
 function latest() {
   let running = new AbortController();
   return async (url) => {
@@ -71,18 +71,18 @@ function latest() {
     signal.throwIfAborted();
     const type = response.headers.get('content-type') ?? '';
     if (type.includes('problem+json')) throw new Error(JSON.parse(body).detail);
-    // A wrong query has the status 400 and a page that explains it.
+    // An invalid query gets status 400 with a page that explains the error.
     if (response.status >= 500 || (!response.ok && !type.includes('html'))) throw new Error(`the server answered ${response.status}`);
     return body;
   };
 }
 
-/** What ends a request that is no longer wanted is no failure. */
+/** Logs the error of a promise, unless its request was aborted. */
 const quietly = (promise) => promise.catch((error) => {
   if (error.name !== 'AbortError') console.warn(error);
 });
 
-// Keys.
+// Keyboard shortcuts.
 
 function step(by) {
   const links = $$('.hit h3 a:first-child').filter((link) => !link.closest('details:not([open])'));
@@ -106,7 +106,7 @@ addEventListener('keydown', (event) => {
   event.preventDefault();
 });
 
-// Buttons that only a script can make work.
+// Copy buttons stay hidden without the clipboard API.
 for (const button of $$('[data-copy]')) {
   button.hidden = !navigator.clipboard;
   button.addEventListener('click', async () => {
@@ -118,7 +118,7 @@ for (const button of $$('[data-copy]')) {
   });
 }
 
-// Pages about what changes are kept up to date, unless somebody is at a form in them.
+// Live pages refresh themselves, except while a form on them is in use.
 if ('live' in document.body.dataset) {
   const fetchPage = latest();
   const isInUse = () => $('#main :is(input, select):focus') || $('#main details[open]');

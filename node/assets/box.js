@@ -2,7 +2,7 @@
 
 const list = $('#suggestions');
 
-// Colours. An input cannot have them, so a copy of its text lies over it.
+// Highlighting. An input cannot style parts of its text, so a coloured copy is laid over it.
 
 const QUALIFIERS = 'repo|r|org|user|path|file|f|lang|language|l|sym|symbol|content|c|rev|branch|b|type|select|is|archived|'
   + 'fork|licen[cs]e|topic|set|context|author|label|state|milestone|mentions|created|updated|before|after|added|removed|message|committer|count|timeout|case|patterntype';
@@ -23,7 +23,7 @@ function paint() {
   const parts = [];
   let end = 0;
   for (const { 0: text, index, groups } of box.value.matchAll(TOKENS)) {
-    // In lower case, operators are words.
+    // Only upper-case operators are highlighted.
     if (groups.k && text !== text.toUpperCase()) continue;
     const className = Object.keys(groups).find((name) => groups[name]);
     parts.push(box.value.slice(end, index), make('span', { className }, text));
@@ -39,10 +39,10 @@ for (const type of ['scroll', 'blur', 'keyup']) box.addEventListener(type, follo
 addEventListener('pageshow', paint);
 paint();
 
-// Recent searches. They may name repositories, so only the person who made them gets them.
+// Recent searches. They may name private repositories, so they are shown only to the visitor who ran them.
 
 const MAX_RECENT = 8;
-/** Recent searches among the suggestions once something is typed. */
+/** Maximum number of recent searches that are suggested while the box is not empty. */
 const MAX_RECENT_SUGGESTED = 2;
 const STORE = `recent searches of ${home}`;
 const { visitor } = document.body.dataset;
@@ -112,7 +112,7 @@ function word() {
 
 const completes = (option) => Boolean(option) && !option.target && !option.isRecent;
 
-/** Chooses an option; before the first and after the last there is none. */
+/** Selects the option at an index. Moving past either end of the list clears the selection. */
 function choose(number) {
   chosen = (number + options.length + 1) % (options.length + 1);
   if (chosen === options.length) chosen = -1;
@@ -129,7 +129,7 @@ function itemOf({ text, about = '', target, isRecent }, at) {
   return item;
 }
 
-/** Shows options. The chosen one stays chosen while it is among them. */
+/** Replaces the options, and keeps the selection if the selected option is still listed. */
 function show(found) {
   const text = options[chosen]?.text;
   options = found;
@@ -137,7 +137,7 @@ function show(found) {
   list.hidden = options.length === 0;
   box.setAttribute('aria-expanded', String(options.length > 0));
   choose(options.findIndex((option) => option.text === text));
-  // results.js shows no error for a value that is being chosen.
+  // results.js holds back errors while the value of a qualifier is being completed.
   const isCompleting = completes(options[0]) && word().includes(':');
   box.dispatchEvent(new CustomEvent('completing', { detail: isCompleting }));
 }
@@ -191,7 +191,7 @@ for (const [name, value] of Object.entries({
   role: 'combobox', 'aria-autocomplete': 'list', 'aria-controls': 'suggestions', 'aria-expanded': 'false',
 })) box.setAttribute(name, value);
 box.addEventListener('input', () => {
-  // Until those of the new word come, the suggestions that still fit stay.
+  // Keep the suggestions that still match until new ones arrive.
   const typed = word().toLowerCase();
   show(options.filter((option) => typed && option.text.toLowerCase().includes(typed)));
   // The start page lists recent searches itself.
@@ -214,7 +214,7 @@ box.addEventListener('keydown', (event) => {
   if (event.isComposing) return;
   const isTab = event.key === 'Tab' && !event.shiftKey;
   if (event.key === 'ArrowDown' && list.hidden) open();
-  // Browsers would empty the box.
+  // By default, Escape clears a search field.
   else if (event.key === 'Escape') list.hidden ? box.blur() : close();
   else if (list.hidden) return;
   else if (event.key === 'ArrowDown') choose(chosen + 1);

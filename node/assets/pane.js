@@ -1,6 +1,6 @@
 // The pane beside the results that shows the chosen file. It uses the functions of app.js.
 
-/** Narrower windows have no room for it. */
+/** Narrower windows have no room for the pane. */
 const isWide = matchMedia('(min-width: 60.01rem)');
 const fetchFile = latest();
 const pane = make('aside', { id: 'pane', ariaLabel: 'Preview' });

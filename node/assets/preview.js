@@ -1,7 +1,7 @@
-// Follows the fragments that a rendered document has no element for.
+// Handles URL fragments that match no element of the rendered document.
 function follow() {
   const source = document.getElementById('source');
-  // Only the source has lines.
+  // Line anchors exist only in the source view.
   if (source && /^#L\d/.test(location.hash)) location.replace(source.href + location.hash);
   // Links that were written for a forge lack the prefix of the document's ids.
   else if (!document.querySelector(':target')) document.getElementById(`doc-${location.hash.slice(1)}`)?.scrollIntoView();

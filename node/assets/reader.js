@@ -2,9 +2,9 @@
 
 /** Milliseconds that the pointer rests on a name before its definition is looked up. */
 const HOVER_DELAY = 350;
-/** Milliseconds after a key before a picker asks the server. */
+/** Milliseconds between a keystroke and the request of a picker. */
 const TYPING_DELAY = 40;
-/** Maximum number of remembered answers about names. */
+/** Maximum number of cached hover cards. */
 const MAX_CARDS = 200;
 /** Maximum number of highlighted occurrences of a name. */
 const MAX_OCCURRENCES = 2000;
@@ -39,7 +39,7 @@ async function fragment(url, signal) {
   }
 }
 
-/** Like `fragment`, but a later call ends an earlier one, which then gives nothing. */
+/** Returns a function like `fragment` that aborts its previous request. The aborted call returns nothing. */
 function latest() {
   let running;
   return async (url) => {
@@ -62,7 +62,7 @@ function arrows(list) {
   });
 }
 
-// Pickers of files and branches. The focus stays in the field, and the arrows move a mark.
+// Pickers of files and branches. The focus stays in the field, and the arrow keys move the selection.
 
 for (const form of $$('.picker')) {
   const [field, choices, load] = [form.elements.q, $('.choices', form), latest()];
@@ -165,7 +165,7 @@ async function toggleFolder(link) {
   prepareFolders();
 }
 
-/** Loads the entries that a folder left out, and keeps those that are there, which may be open. */
+/** Loads the omitted entries of a folder. Existing entries are kept, since they may be expanded. */
 async function completeFolder(link) {
   const list = link.closest('ul');
   const body = await fragment(address(link.href, { part: 'tree' }));
@@ -213,7 +213,7 @@ function selectedLines() {
   return first ? [Number(first), Number(last ?? first)].sort((a, b) => a - b) : [];
 }
 
-/** Characters of a line that a search of the history looks for. */
+/** Maximum number of characters of a line that are used in a history search. */
 const SEARCHED_CHARACTERS = 200;
 
 /** Offers to search the repository's history for the text of a line. */
@@ -301,7 +301,7 @@ function showMatch(number) {
   $('.matches a').textContent = `${match + 1} of ${marks.length}${'cut' in $('.matches').dataset ? '+' : ''}`;
 }
 
-/** Returns the first match in or after a line, or their number if there is none. */
+/** Returns the index of the first match in or after a line, or `marks.length` if there is none. */
 function matchFrom(line) {
   const number = $(`#L${line}`);
   const isAfter = (mark) => (number.closest('.block').contains(mark)
@@ -512,7 +512,8 @@ function fillPanel(panel, body) {
 const namesOf = (text) => (text ? wordsOf(text).words.filter((word) => !isIn(word, '.k, .c, .s, .hidden-char')) : []);
 const lineOfWord = (word) => lineOf(rangeOf(word), word.text);
 
-/** Returns the selected name, or else the first one from the selected line, if that is visible, or from the top. */
+/** Returns the selected name. Otherwise returns the first name from the marked line on, or from the top of the
+ * viewport if that line is not visible. */
 function firstName() {
   const selection = getSelection();
   const selected = !selection.isCollapsed && wordAt(selection.anchorNode, selection.anchorOffset);
@@ -580,7 +581,7 @@ if (code) {
   });
 }
 
-// Keys.
+// Keyboard shortcuts.
 
 const button = (key) => $(`[data-key="${key}"]`) && (() => $(`[data-key="${key}"]`).click());
 

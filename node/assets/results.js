@@ -8,7 +8,7 @@ const say = (text) => { $('#said').textContent = text; };
 
 const fetchFacets = latest();
 
-/** A first page knows only that there are more results than it has; the facets know how many. */
+/** Replaces the lower bound in the heading with the total that the facets have counted. */
 function showTotal() {
   const [total, all] = [$('#total'), $('#facets [data-documents]')];
   if (total && all) total.textContent = total.textContent.replace(/^.*\+ .*(?= in )/, all.dataset.documents);
@@ -36,19 +36,19 @@ async function loadFacets() {
   showTotal();
 }
 
-// Results while typing. The address says which results the page shows.
+// Results while typing. The URL always names the results that the page shows.
 
-/** Milliseconds without a key after which a query counts as finished. */
+/** Milliseconds without a keystroke after which a query counts as finished. */
 const PAUSE = 900;
 const fetchResults = latest();
 const loadFacetsSoon = after(400, () => quietly(loadFacets()));
 /** The parameters whose results are shown or on their way; null after a failure. */
 let asked = location.search;
-/** An answer that waits for a pause, because its query may be half typed. */
+/** A response that is held back until typing pauses, because its query may be incomplete. */
 let held;
 let isTyping = false;
 let isCompleting = false;
-/** Whether the next change of the query adds a step to the history, instead of changing this one. */
+/** Whether the next change of the query adds a history entry, instead of replacing the current entry. */
 let isKept = true;
 
 const queryOfAddress = () => (new URLSearchParams(location.search).get('q') ?? '').trim();
@@ -96,7 +96,7 @@ async function load() {
   showHeld();
 }
 
-/** Shows the first results of the query in the box, unless they are there. */
+/** Loads the first page for the query in the box, unless that page is already shown or requested. */
 function ask() {
   const query = box.value.trim();
   if (query !== queryOfAddress() || new URLSearchParams(location.search).has('cursor')) {
@@ -124,7 +124,7 @@ function typed() {
 box.addEventListener('input', typed);
 box.addEventListener('completing', (event) => {
   isCompleting = event.detail;
-  // The list also changes with a key, of which `typed` has yet to hear.
+  // Deferred, because a keystroke fires this event before `typed` has run.
   setTimeout(showHeld);
 });
 box.form.addEventListener('submit', (event) => {
@@ -198,7 +198,7 @@ async function expand(hit) {
   const file = new URL($('h3 a', hit).href).pathname.slice(home.length);
   const fetched = parse(await latest()(`${home}excerpt/${file}?rev=${hit.dataset.commit}&lines=${lines}`));
 
-  // Folded lines have their marks, so they are preferred.
+  // Prefer the folded lines to the fetched ones, which lack the match highlighting.
   const rows = rowsOf(visible());
   rows.push(...rowsOf($$('details .lines', hit)).filter((row) => wanted.includes(row.number)));
   const known = numbersOf(rows);
@@ -244,5 +244,5 @@ addEventListener('click', (event) => {
 
 $$('.hit').forEach(equip);
 showTotal();
-// Keys may have come before this script.
+// The visitor may have typed before this script loaded.
 if (box.value !== box.defaultValue) typed();

@@ -35,7 +35,6 @@ impl PartialEq for CacheInputs {
 }
 
 impl VisibleAccounts {
-    /// Returns the accounts in the caller's tenant that the caller may find.
     pub fn of(
         &self,
         (policies, readers): (Arc<PolicyEvaluator>, Option<Arc<Readers>>),

@@ -27,7 +27,6 @@ struct CachedToken {
     file: Option<FileVersion>,
 }
 
-/// File metadata, compared to detect that the file was changed or replaced.
 #[derive(PartialEq, Eq)]
 struct FileVersion {
     inode: u64,

@@ -37,7 +37,8 @@ struct Consumer {
 }
 
 struct Usage {
-    /// The time until which the requests so far have used up the allowed rate (the "theoretical arrival time" of GCRA).
+    /// The "theoretical arrival time" of the generic cell rate algorithm: each request moves it forward by one
+    /// interval.
     even_until: Instant,
     /// Each request in progress holds a clone, so the reference count gives the number of requests.
     in_progress: Arc<()>,

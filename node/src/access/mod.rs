@@ -49,7 +49,6 @@ use self::visible::VisibleSets;
 pub use self::visible::attributes_of;
 use crate::config::suggestion;
 
-/// Interval at which old audit records are deleted.
 const EXPIRE_EVERY: Duration = Duration::from_secs(3600);
 
 pub struct Access {

@@ -15,7 +15,6 @@ use super::documents::may_be_incomplete;
 use super::policy_sets::PolicySets;
 use super::{Access, Control};
 
-/// Interval between checks for newer policies.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Time without further versions after which a series of changes counts as complete.
 const SETTLES_IN: Duration = Duration::from_secs(2);

@@ -29,7 +29,6 @@ impl PolicySets {
         Ok(Self(items.filter_map(placed).collect()))
     }
 
-    /// Returns a digest of the definitions.
     pub fn revision(&self) -> u128 {
         let parts = self.0.iter().map(|(place, item)| (place, &item.tenant, &item.definition));
         xxh3_128(&json(&parts.collect::<Vec<_>>()))

@@ -40,7 +40,6 @@ pub struct ChangedDecision {
     /// The newest of the equivalent audit events that are grouped in this entry.
     pub event: AuditEvent,
     pub times: u64,
-    /// The result under the new policies.
     pub allowed: bool,
 }
 

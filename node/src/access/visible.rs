@@ -49,7 +49,6 @@ impl PartialEq for CacheInputs {
     }
 }
 
-/// The repositories on this node and their attributes.
 struct LocalRepositories {
     unindexed: Arc<BTreeMap<RepositoryId, UnindexedRepository>>,
     snapshots: Vec<(u32, Arc<Snapshot>)>,
@@ -71,7 +70,6 @@ impl VisibleSets {
         Self { last: PerCaller::default(), cache }
     }
 
-    /// Returns the repositories in the caller's tenant that the caller may find.
     pub fn of(
         &self,
         manager: &RepoManager,

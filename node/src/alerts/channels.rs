@@ -68,7 +68,6 @@ pub(super) fn refusal(refused: &RefusedUrl) -> String {
     format!("alerts may not be sent to {host}, which has a {range} address; {advice}")
 }
 
-/// Checks an e-mail address against the settings.
 pub fn allowed_address(config: &Config, text: &str) -> Result<Address, String> {
     if config.smtp_host.0.is_none() {
         return Err("this server sends no e-mail; an operator can set `smtp.host`".to_owned());
@@ -88,7 +87,6 @@ pub fn allowed_address(config: &Config, text: &str) -> Result<Address, String> {
     Ok(address)
 }
 
-/// The secrets of a channel that posts to a URL.
 #[derive(Debug)]
 pub struct ChannelSecrets {
     pub url: Secret,

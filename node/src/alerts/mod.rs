@@ -30,7 +30,6 @@ use crate::api::alerts::AlertEvent;
 use crate::config::Config;
 use crate::telemetry::Metrics;
 
-/// Time limit for sending one message.
 pub const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of test messages that a person can request from a node in an hour.
 pub const TESTS_PER_HOUR: u64 = 20;
@@ -54,7 +53,6 @@ struct Message {
     id: Uuid,
     alert: Alert,
     event: AlertEvent,
-    /// URL of the alert's page.
     page: String,
 }
 

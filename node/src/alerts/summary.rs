@@ -51,7 +51,6 @@ impl Summary {
         }
     }
 
-    /// Returns the alert's name followed by the headline.
     pub fn title(&self, alert: &str) -> String {
         format!("{}: {}", one_line(alert), self.headline)
     }

@@ -47,7 +47,6 @@ enum EvaluationError {
     Panic(#[from] JoinError),
 }
 
-/// Evaluates pushes until the node is asked to stop.
 pub async fn run(state: Arc<AppState>) {
     let mut scheduler = Scheduler::default();
     let mut tasks = JoinSet::new();

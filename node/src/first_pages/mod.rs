@@ -1,5 +1,4 @@
-//! Searches of this node's shards, with a cache of first pages that is valid while nothing that they depend on has
-//! changed.
+//! Searches this node's shards, and caches first pages. A cache key covers everything that its page depends on.
 //!
 //! A server without a cluster caches whole responses. A cluster node caches its own part of each response, as only this
 //! node knows the states of its shards and which of their repositories the caller may find.

@@ -9,7 +9,7 @@ use super::key::States;
 use super::page::{Page, StoredResult};
 use crate::cache::{Computation, MAX_VALUE_BYTES};
 
-/// A page in the making. Equal searches wait until it is shared or dropped.
+/// Builds the page to cache. Identical searches wait until the page is shared or the recorder is dropped.
 pub struct Recorder<'a> {
     computation: Computation<'a>,
     /// States of the shards that the cache key was made from.
@@ -27,7 +27,7 @@ impl<'a> Recorder<'a> {
     pub fn record(&mut self, event: &SearchEvent) -> bool {
         let (ranked, list): (&[Ranked], _) = match event {
             SearchEvent::Pinned { cursor, closed } => {
-                // A second event means that a damaged segment was set aside, and the search has restarted.
+                // A second `Pinned` event means that a damaged segment was set aside, and the search has restarted.
                 let is_first = self.page.begin.is_empty();
                 cursor.clone_into(&mut self.page.begin);
                 let is_expected = states_of(cursor).as_ref() == Some(&self.states);

@@ -19,23 +19,24 @@ use crate::cache::Lookup;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
     Client,
-    /// A client that reads results as they are found. Its searches are not cached, as that holds results back.
+    /// A client that reads results as they are found. Its searches bypass the cache, because recording a page delays
+    /// the results.
     LiveClient,
     /// A node that merges the results with those of other nodes.
     Merger,
 }
 
-/// Yields events like [`Search`]. Dropping it counts the search for each repository with results.
+/// Yields events like [`Search`]. Dropping it records a search in the usage statistics of each repository with results.
 pub struct LocalSearch<'a> {
     pages: &'a FirstPages,
     request: &'a SearchRequest,
     reader: Reader,
-    /// `None` while a cached page is enough.
+    /// `None` while the events come from a cached page.
     search: Option<Search<'a>>,
     /// `None` if the page is not to be cached.
     recorder: Option<Recorder<'a>>,
-    /// Results that are held back until the recorder has shared them. Otherwise a deadlock is possible: equal searches
-    /// wait for this search, which waits for its reader, which waits for those searches.
+    /// Results that are held back until the recorder has shared them. Otherwise a deadlock is possible: identical
+    /// searches wait for this search, which waits for its reader, which waits for those searches.
     held: Vec<Ranked>,
     ready: VecDeque<SearchEvent>,
     /// Whether `search` repeats a cached page.
@@ -54,7 +55,7 @@ struct End {
 }
 
 impl<'a> LocalSearch<'a> {
-    /// Blocks while an equal search fills the cache.
+    /// Blocks while an identical search fills the cache.
     pub fn start(pages: &'a FirstPages, request: &'a SearchRequest, reader: Reader) -> Self {
         let started = Instant::now();
         let mut this = Self {
@@ -106,18 +107,18 @@ impl<'a> LocalSearch<'a> {
         self.search = Some(if self.reader == Reader::Merger { search.merged() } else { search });
     }
 
-    /// Returns everything besides the results. Call it when the events have ended without an error.
+    /// Returns the response without its results. Valid only after the iterator has ended without an error.
     pub fn response(&self) -> Result<SearchResponse, SearchError> {
         let end = self.end.as_ref().filter(|_| !self.request.cancel.is_cancelled());
         end.map(|end| end.response.clone()).ok_or(SearchError::Cancelled)
     }
 
-    /// See [`Search::can_resume`].
     pub fn can_resume(&self) -> bool {
         self.end.as_ref().is_some_and(|end| end.can_resume)
     }
 
-    /// Makes the events go on. After a cached page, the search is repeated without the results of that page.
+    /// Resumes a paused search. If the first page came from the cache, searches the index and skips the results of that
+    /// page.
     pub fn resume(&mut self) {
         let Some(End { response, .. }) = self.end.take_if(|end| end.can_resume) else { return };
         if let Some(search) = &mut self.search {
@@ -132,7 +133,7 @@ impl<'a> LocalSearch<'a> {
         });
     }
 
-    /// Takes one event from the index, or its end.
+    /// Handles the next event of the index search, or records that the search has ended.
     fn pull(&mut self) -> Result<(), SearchError> {
         let Some(search) = &mut self.search else { return Err(SearchError::Cancelled) };
         let Some(event) = search.next().transpose()? else {
@@ -163,7 +164,7 @@ impl<'a> LocalSearch<'a> {
         Ok(())
     }
 
-    /// Passes on the results that were held back, and then these.
+    /// Queues the held results, followed by `ranked`.
     fn release(&mut self, ranked: Vec<Ranked>) {
         let mut all = mem::take(&mut self.held);
         all.extend(ranked);
@@ -181,7 +182,7 @@ impl Iterator for LocalSearch<'_> {
             if let Err(error) = self.pull() {
                 self.recorder = None;
                 return Some(Err(match error {
-                    // The cursor came from the cache, so the client must not be blamed for it.
+                    // The expired cursor came from the cache, not from the client, so this is a server error.
                     SearchError::ExpiredCursor if self.is_repeated => IndexError::Cancelled.into(),
                     error => error,
                 }));

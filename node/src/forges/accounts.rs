@@ -33,7 +33,6 @@ const BATCH: usize = 100;
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Cursor(BTreeMap<String, AccountRecord>);
 
-/// The last response about an account.
 #[derive(Debug, Serialize, Deserialize)]
 struct AccountRecord {
     /// Time of the query, in seconds since 1970.

@@ -13,11 +13,9 @@ use crate::cluster::{Location, local_repository_id};
 
 /// Interval at which the catalog is checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Maximum number of changes that are read from the catalog in one query.
 const PAGE: u32 = 500;
 
 impl Forges {
-    /// Applies changes until the node stops.
     pub(super) async fn follow(&self) {
         let mut last_error = String::new();
         loop {
@@ -172,7 +170,7 @@ impl Forges {
             Err(ManagerError::NameTaken { .. }) => operations.add_as(id, new(None)).await?,
             added => added?,
         };
-        // After a crash at this point, the repository already exists under this id.
+        // After a crash between adding the repository and recording its id, the repository already exists under `id`.
         let is_new = added.created || added.repository.id == id;
         let id = added.repository.id;
         operations.describe(id, facts(pending)).await?;

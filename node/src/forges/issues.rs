@@ -29,7 +29,7 @@ use super::names::Renamed;
 
 /// Maximum time to read issues before indexing those read so far.
 pub(super) const MAX_READ_TIME: Time = Time::from_secs(60);
-/// Maximal delay with which changes appear in a forge's lists.
+/// Maximum delay until a change appears in a forge's lists.
 const SETTLES_IN: Duration = Duration::seconds(5);
 /// Limit of concurrent requests for comments and accounts.
 pub(super) const AT_ONCE: usize = 4;
@@ -89,7 +89,7 @@ impl std::fmt::Debug for Issues {
 
 impl Issues {
     pub fn set(&self, forges: &Arc<Forges>) {
-        // This could only fail at a second call, which never happens.
+        // `set` fails only if it is called twice, which never happens.
         let _ = self.0.set((Arc::downgrade(forges), Handle::current()));
     }
 }

@@ -17,7 +17,7 @@ const GRACE_PERIOD: Duration = Duration::days(7);
 
 pub(super) struct MissingRepositories<'a> {
     connection: &'a Connection,
-    /// Number of private repositories before the query.
+    /// Number of private repositories before the scan.
     private: usize,
     all: Vec<TrackedRepository>,
 }

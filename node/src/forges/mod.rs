@@ -85,7 +85,6 @@ impl Forges {
         }
     }
 
-    /// Queries and follows forges until the node stops.
     pub async fn run(self: Arc<Self>) {
         tokio::join!(self.connect_configured(), self.run_scans(), self.follow());
     }

@@ -382,8 +382,8 @@ impl<'a> Scan<'a> {
         Self { forges, connection, forge, filter, restrictions, is_silent: AtomicBool::new(false) }
     }
 
-    /// Returns whether an error affects only one repository. The first request without a response
-    /// counts as such an error; a second in a row means that the forge is down.
+    /// Returns whether an error affects only one repository. One unanswered request counts as such an error; two in a
+    /// row mean that the forge is down.
     fn is_about_one(&self, error: &ForgeError) -> bool {
         match error {
             ForgeError::Unreachable { .. } => !self.is_silent.swap(true, Ordering::Relaxed),

@@ -17,9 +17,8 @@ use super::{
     Begin, GatherError, Gathering, Message, PartFailure, part_request, remote, start_part,
 };
 
-/// Limit of nodes that are asked for the same shards, one after another.
+/// Maximum number of nodes that are asked for the same shards, one after another.
 const MAX_TRIES: usize = 4;
-/// Time limit for fetching a newer shard map.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which the search checks again whether a node is slow.
 const SLOW_CHECK_INTERVAL: Duration = Duration::from_millis(25);
@@ -345,7 +344,6 @@ impl Gathering<'_> {
         self.calls[source].hedges = hedges.collect();
     }
 
-    /// Cancels the hedged calls for a node.
     fn cancel_hedges(&mut self, source: usize, outcome: &'static str) {
         let hedges = std::mem::take(&mut self.calls[source].hedges);
         if !hedges.is_empty() {

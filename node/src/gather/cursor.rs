@@ -15,7 +15,6 @@ const MAX_BYTES: usize = 1 << 20;
 pub struct ClusterCursor {
     /// Hash of the request, to detect a cursor that is sent with a different request.
     pub request: u64,
-    /// The position in each node's results.
     pub parts: Vec<NodeCursor>,
     /// Shards that earlier pages lacked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -32,7 +31,6 @@ fn is_zero(count: &usize) -> bool {
     *count == 0
 }
 
-/// A position in a node's results.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeCursor {
     pub node: NodeName,

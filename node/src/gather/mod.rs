@@ -38,7 +38,6 @@ use crate::cluster::Cluster;
 use crate::first_pages::FirstPages;
 use crate::sink::Sink;
 
-/// Maximum number of results in a batch that is sent to the sink.
 const BATCH: usize = 64;
 /// Maximum size of such a batch; a single result may be larger.
 const BATCH_BYTES: usize = 256 << 10;

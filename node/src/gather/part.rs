@@ -29,7 +29,7 @@ use crate::telemetry::traces;
 const PARTS_AHEAD: usize = 4;
 /// Bytes of results per message; a single result may be larger.
 const PART_BYTES: usize = 256 << 10;
-/// Minimal time between two progress messages.
+/// Minimum time between two progress messages.
 const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 /// Keepalives are only sent while there is nothing else to send.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(250);
@@ -172,13 +172,13 @@ struct Outbox {
     held: Vec<Message>,
     /// Time of the last progress message.
     reported: Instant,
-    /// Start of the work that is not logged yet.
+    /// When the search started or last resumed; `None` once that work has been logged.
     started: Option<Instant>,
     shards: usize,
 }
 
 impl Outbox {
-    /// Passes on the events of a search, and resumes it as often as the receiver asks.
+    /// Forwards the events of a search, and resumes the search whenever the receiver asks for more.
     fn run(&mut self, mut search: LocalSearch) -> Result<SearchResponse, SearchError> {
         loop {
             for event in &mut search {

@@ -15,7 +15,7 @@ use super::ShardEpochs;
 use super::plan::shard_names;
 use crate::access::Access;
 
-/// The requested shards, by whether this node can search them.
+/// The requested shards, split into those that this node can search and those that it cannot.
 #[derive(Debug, Default)]
 pub struct LocalShards {
     pub serving: Vec<u32>,
@@ -93,7 +93,7 @@ fn compare_copies(manager: &RepoManager) -> bool {
 
 /// How long a search of copies waits for the catalog.
 const CATALOG_TIMEOUT: Duration = Duration::from_millis(500);
-/// Limit of outdated repositories that a warning names.
+/// Maximum number of outdated repositories that a warning names.
 const LISTED: usize = 10;
 
 /// Returns a warning about repositories whose newest index was lost with a node.

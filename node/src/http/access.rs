@@ -189,7 +189,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Authorized {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
-        // This cannot fail: `admit` runs before all routes that have a caller.
+        // This cannot fail: `admit` runs before every handler that uses this extractor.
         parts.extensions.get::<Self>().cloned().ok_or_else(Problem::internal)
     }
 }

@@ -18,7 +18,6 @@ use crate::saved::NO_DEFAULT;
 
 /// Total time limit for the extra searches.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
-/// Maximum number of qualifiers that are checked.
 const MAX_CONDITIONS: usize = 8;
 /// Maximum number of repository names that are compared with a mistyped name.
 const MAX_NAMES: usize = 10_000;

@@ -51,7 +51,6 @@ impl Sink for Answer {
     }
 }
 
-/// Parses results and keeps them.
 #[derive(Debug, Default)]
 pub struct Collected(Vec<SearchResult>);
 

@@ -11,9 +11,7 @@ use aeterna_repo::{ManagerError, NewUrl, RepoManager, Repository};
 use super::AppState;
 use crate::cluster::{Cluster, Location};
 
-/// Interval at which a node checks for interrupted approvals.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
-/// Maximum number of approvals that one check finishes.
 const MAX_AT_ONCE: u32 = 100;
 /// Maximum difference between the clocks of two nodes.
 const MAX_SKEW: Duration = Duration::from_secs(10);

@@ -1,4 +1,4 @@
-//! `/api/v1/audit`.
+//! `/api/v1/audit`: lists and verifies the audit log.
 
 use std::sync::Arc;
 

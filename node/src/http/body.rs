@@ -16,7 +16,6 @@ use super::problem::Problem;
 use super::search::RunningSearch;
 use crate::slots::Slot;
 
-/// Size of the blocks of a streamed body.
 const BLOCK_BYTES: usize = 256 << 10;
 /// Responses below this size are sent in one piece, with a `Content-Length`.
 const WHOLE_BYTES: usize = 1 << 20;
@@ -108,7 +107,6 @@ impl<T> Receiver<T> {
     }
 }
 
-/// Buffers a body and sends it in blocks.
 pub struct Writer {
     sender: Sender<Bytes>,
     block: Vec<u8>,

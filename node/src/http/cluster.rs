@@ -1,4 +1,4 @@
-//! `/api/v1/cluster`.
+//! `/api/v1/cluster`: cluster status, shard moves, node draining and Raft recovery.
 
 use std::sync::Arc;
 use std::time::Duration;

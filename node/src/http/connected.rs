@@ -115,8 +115,8 @@ fn finds(
     is_shown && state.access.would_find(caller, attributes)
 }
 
-/// Returns whether the policies alone would let a caller find one of the forge's private
-/// repositories.
+/// Returns whether the policies would let a caller find one of the forge's private repositories, ignoring the forge's
+/// permissions.
 pub fn finds_private(state: &AppState, caller: &Caller, listed: &[ListedRepository]) -> bool {
     let mut private = listed.iter().filter(|one| one.shown_to != Visibility::Everyone);
     private.any(|one| {

@@ -1,4 +1,4 @@
-//! `/api/v1/connections`.
+//! `/api/v1/connections`: connects, rescans and disconnects forges.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! `/api/v1/credentials`.
+//! `/api/v1/credentials`: adds, rotates, tests and removes the credentials of git remotes.
 
 use std::sync::Arc;
 

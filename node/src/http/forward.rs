@@ -44,7 +44,6 @@ const PARTS_AHEAD: usize = 16;
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a request waits for a new owner to open its shard.
 const SHARD_OPEN_TIMEOUT: Duration = Duration::from_secs(3);
-/// Pause between attempts while the shard is being opened.
 const OPENING_PAUSE: Duration = Duration::from_millis(50);
 /// Headers that belong to one connection (RFC 9110, 7.6.1), or that each node sets itself.
 const HOP_HEADERS: [HeaderName; 6] = [
@@ -135,7 +134,8 @@ pub async fn to_owner(
     }
 }
 
-/// Returns whether the catalog can answer without the shard's owner. The catalog lacks only the progress of a job.
+/// Returns whether the request can be answered from the catalog, without the shard's owner. Only job progress is then
+/// missing.
 fn is_answered_by_the_catalog(request: &Request) -> bool {
     let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
     request.method() == Method::GET && route == Some("/api/v1/repos/{id}")
@@ -159,7 +159,6 @@ pub async fn forward(
         return Err((too_many(state, cluster), request));
     };
     let (mut parts, body) = request.into_parts();
-    // Propagate the trace context to the owner.
     for (name, value) in traces::outgoing_headers() {
         if let (Ok(name), Ok(value)) =
             (HeaderName::from_bytes(name.as_bytes()), HeaderValue::from_str(&value))

@@ -99,7 +99,7 @@ pub async fn ready(State(state): State<Arc<AppState>>) -> Result<Json<Ready>, Pr
     Ok(Json(if state.access.is_on() { ready.without_repositories() } else { ready }))
 }
 
-/// The readiness probe of the listener that needs no sign-in.
+/// The readiness probe of the operations listener, which has no sign-in.
 pub(super) async fn ready_for_anyone(
     State(state): State<Arc<AppState>>,
 ) -> Result<Json<Ready>, Problem> {

@@ -19,7 +19,6 @@ impl From<Exceeded> for Problem {
     }
 }
 
-/// Keeps a request counted as in progress until its response has been sent.
 pub fn counted(response: Response, request: Option<InProgress>) -> Response {
     match request {
         Some(request) => response.map(|body| Body::new(Counted { body, _request: request })),

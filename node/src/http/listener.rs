@@ -43,7 +43,6 @@ pub struct ListenerLimits {
     pub connections: usize,
     /// Time limit for the head of a request; for the first one, it includes the TLS handshake.
     pub head_timeout: Duration,
-    /// Time limit for the whole shutdown.
     pub shutdown_timeout: Duration,
 }
 

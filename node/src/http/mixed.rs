@@ -32,7 +32,6 @@ const MAX_BYTES: usize = 8 << 20;
 struct Cursor {
     /// Hash of the query.
     query: u64,
-    /// The position in each kind's results.
     kinds: Vec<Position>,
     /// Index of the kind that supplies the next result.
     turn: usize,
@@ -172,7 +171,6 @@ impl KindSearch {
     }
 }
 
-/// Merges the counts, facets and skipped items of the searches.
 fn merge(responses: Vec<SearchResponse>, elapsed: Duration) -> SearchResponse {
     let is_cut = |response: &SearchResponse| {
         let facets = response.facets.iter();

@@ -110,7 +110,6 @@ pub struct AppState {
     pub uploads: Arc<Semaphore>,
     pub navigation: navigation::Navigator,
     pub default_sets: DefaultSets,
-    /// Recent sign-in renewals of the command line.
     pub renewals: login::Renewals,
     pub stop: Stop,
     pub started: Instant,
@@ -289,7 +288,6 @@ pub fn router(
 /// time.
 const GZIP_LEVEL: i32 = 4;
 
-/// Wraps routes in the middleware that every request passes.
 fn layered(routes: Router<Arc<AppState>>, state: Arc<AppState>) -> Router {
     let body_limit = usize::try_from(state.config.max_body_bytes).unwrap_or(usize::MAX);
     let read_timeout = Duration::from_secs(state.config.read_timeout_seconds);

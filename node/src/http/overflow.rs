@@ -8,7 +8,6 @@ use axum::response::{IntoResponse, Response};
 
 use super::problem::Problem;
 
-/// Marks a request on a connection beyond the limit.
 #[derive(Clone, Copy, Debug)]
 pub struct OverLimit;
 

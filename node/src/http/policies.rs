@@ -1,4 +1,4 @@
-//! `/api/v1/policies`.
+//! `/api/v1/policies`: shows, replaces and tests the access policies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! `/api/v1/repos`.
+//! `/api/v1/repos`: adds, lists, changes, syncs and removes repositories.
 
 use std::sync::Arc;
 
@@ -156,7 +156,7 @@ async fn visible_repositories_in(
     }
 }
 
-/// Computes queue positions that count only repositories that the caller may find.
+/// Recomputes queue positions, counting only the repositories that the caller may find.
 pub async fn place(
     state: &AppState,
     caller: &Caller,

@@ -1,4 +1,4 @@
-//! `/api/v1/requests`.
+//! `/api/v1/requests`: requests to add a repository, and their approval.
 
 use std::sync::Arc;
 
@@ -223,7 +223,6 @@ pub async fn show(
     answer(&state, &caller, request).await
 }
 
-/// Checks the caller's permission, and stores the approval, rejection or cancellation.
 async fn decide(
     state: &AppState,
     by: &Authorized,

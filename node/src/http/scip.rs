@@ -1,4 +1,4 @@
-//! `/api/v1/repos/{id}/scip`.
+//! `/api/v1/repos/{id}/scip`: uploads, lists and deletes SCIP indexes.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! `/api/v1/search`.
+//! `/api/v1/search`: validates a search, queues it for a concurrency slot, and runs it on this node or the cluster.
 
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -44,7 +44,6 @@ const MATCHES: u64 = 500;
 /// Maximum number of values of each kind in a `filters` event.
 const FILTERS: usize = 24;
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
-/// The title of alerts about refused queries.
 const REFUSED: &str = "Unable To Process Query";
 
 /// Sourcegraph's other parameters only tune its engine, and are ignored.
@@ -187,7 +186,6 @@ fn failed(problem: &Problem) -> Vec<Event> {
     vec![failure, event("progress", &Progress { done: true, ..Progress::default() })]
 }
 
-/// Sends a search's results as events.
 struct Events {
     sender: Sender<Event>,
     in_chunks: bool,
@@ -283,7 +281,6 @@ impl Sink for Events {
     }
 }
 
-/// Returns the path of a result's web page.
 fn page_of(result: &SearchResult) -> String {
     if result.kind == ResultType::Repository {
         return links::repository(&result.repository);

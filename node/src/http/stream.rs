@@ -59,7 +59,6 @@ pub async fn stream(
     Ok(Sse::new(parts.parts(search).await?).keep_alive(KeepAlive::default()))
 }
 
-/// Sends a search's results as events.
 struct Events {
     sender: Sender<Event>,
     has_begun: bool,

@@ -37,7 +37,6 @@ pub enum TlsError {
     /// The parser's error is left out, as it may quote the key.
     #[error("{0} has no valid PEM private key; a key with a passphrase is not supported")]
     NoKey(PathBuf),
-    /// The certificate and the key do not work together.
     #[error("cannot use {certificate} with {key}: {source}")]
     Pair { certificate: PathBuf, key: PathBuf, source: rustls::Error },
 }
@@ -128,7 +127,6 @@ impl Tls {
     }
 }
 
-/// The certificate that new connections get.
 #[derive(Debug)]
 struct Current(RwLock<Arc<CertifiedKey>>);
 
@@ -138,7 +136,6 @@ impl ResolvesServerCert for Current {
     }
 }
 
-/// The modification time and size of a file.
 type FileState = (SystemTime, u64);
 
 struct Files {
@@ -196,7 +193,6 @@ mod tests {
         generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap()
     }
 
-    /// Writes the files, and returns a configuration that names them.
     fn configured(folder: &Path, certificate: &str, key: &str) -> Config {
         let mut config = Config::default();
         for (name, text, setting) in [

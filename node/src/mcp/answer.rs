@@ -47,7 +47,6 @@ impl Row {
 pub struct Answer {
     text: String,
     limit: usize,
-    /// Title of the last group.
     title: Option<String>,
     /// Numbers of the lines already shown in the last group.
     lines: HashSet<u32>,
@@ -55,7 +54,6 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// Starts an answer of at most this many tokens.
     pub fn new(tokens: u64) -> Self {
         let tokens = usize::try_from(tokens).unwrap_or(usize::MAX);
         let limit = tokens.saturating_mul(BYTES_PER_TOKEN).saturating_sub(ENDING_BYTES);
@@ -138,7 +136,6 @@ impl Answer {
         }
     }
 
-    /// Returns the text of a complete answer.
     pub fn whole(self) -> String {
         self.finish("")
     }

@@ -14,10 +14,8 @@ use super::api::Failure;
 /// Prefix of a cursor that continues within a single file.
 const ONE_FILE: &str = "f";
 
-/// A position in the output of a tool.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cursor {
-    /// Number of results to skip.
     pub results: usize,
     /// Number of rows to skip in the next result.
     pub rows: usize,
@@ -53,7 +51,6 @@ impl FromStr for Cursor {
     }
 }
 
-/// Returns the error for a cursor whose digest does not match.
 pub fn outdated() -> Failure {
     Failure(
         "the results have changed since this cursor was made, or the other arguments are not the same: \

@@ -1,4 +1,4 @@
-//! The tool `definitions`.
+//! The tool `definitions`, which finds definitions by name and prints their bodies or signatures.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -17,14 +17,12 @@ use super::rows::{self, indentation, one_line, pieces};
 use super::source::Source;
 use crate::api::search::{SearchResult, Symbol};
 
-/// Maximum number of names in one call.
 const MAX_NAMES: usize = 10;
 /// Definitions are shown whole if there are at most this many for each name.
 const MAX_WHOLE: usize = 4;
 /// A type or module with more lines is shown as a list of its members.
 const MAX_TYPE_LINES: u32 = 60;
 
-/// Filters the definitions in search results by name.
 #[derive(Debug)]
 pub struct Names {
     /// The names without qualifiers; `None` selects all definitions.
@@ -42,7 +40,6 @@ impl Names {
         symbol.kind != SymbolKind::Impl.as_str() && wanted.iter().any(|name| is_named(symbol, name))
     }
 
-    /// Returns the selected definitions of a result.
     pub fn symbols<'a>(&'a self, result: &'a SearchResult) -> impl Iterator<Item = &'a Symbol> {
         let all = result.chunks.iter().flat_map(|chunk| &chunk.symbols);
         all.filter(|symbol| self.selects(symbol))

@@ -1,4 +1,4 @@
-//! Writes results into an answer, from a cursor on and until the answer is full.
+//! Writes results into an answer, starting at a cursor, until the answer is full.
 
 use std::collections::{HashMap, HashSet};
 
@@ -22,15 +22,14 @@ const FEW_MATCHES: usize = 10;
 const MANY_MATCHES: usize = 30;
 /// Maximum number of matching lines shown per generated file.
 const GENERATED_MATCHES: usize = 2;
-/// If a search has at most this many matching lines, they fit into an answer of the default size, so only files with
-/// more than [`MANY_MATCHES`] rows are shortened.
+/// Up to this many matching lines fit into an answer of the default size. In such a search, only files with more than
+/// [`MANY_MATCHES`] rows are shortened.
 const FEW_LINES: u64 = 100;
 /// Number of top results of `search` whose lines are labelled with their enclosing function.
 const FILES_WITH_SCOPES: usize = 3;
 /// With more results than this, no functions are labelled, since the agent is probably choosing among files.
 const MAX_FILES_FOR_SCOPES: usize = 10;
 
-/// The content that is shown for each result.
 #[derive(Debug)]
 pub enum View {
     /// Matching lines.
@@ -136,7 +135,6 @@ impl Listing {
     }
 }
 
-/// Writes the results after a cursor.
 pub async fn write(
     api: &impl Api,
     mut results: Results,

@@ -13,7 +13,6 @@ use crate::api::navigation::{
 
 /// With more definitions than this, only their first lines are shown.
 const MAX_WHOLE: usize = 4;
-/// Maximum number of lines shown of a definition.
 const MAX_LINES: usize = 200;
 
 enum AnswerItem<'a> {

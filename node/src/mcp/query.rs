@@ -30,7 +30,6 @@ pub fn lists_files(query: &str) -> bool {
         && parsed(query).is_some_and(has_files)
 }
 
-/// Whether a query has `select:`.
 pub fn selects(query: &str) -> bool {
     parsed(query).is_some_and(|query| query.options.select.is_some())
 }

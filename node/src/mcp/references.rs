@@ -38,7 +38,6 @@ enum Qualifier {
     Package(String, Vec<(String, String)>),
 }
 
-/// Finds the lines that use a name.
 pub async fn references(
     api: &impl Api,
     lookup: (&str, Option<&str>, u64),
@@ -156,7 +155,7 @@ struct FileScope<'a> {
     /// The qualifier and its aliases.
     names: Vec<&'a str>,
     is_type: bool,
-    /// Whether the name without any qualifier means the wanted definition.
+    /// Whether the unqualified name refers to the wanted definition in this file.
     admits_bare: bool,
 }
 

@@ -13,7 +13,6 @@ use crate::api::search::{
     Count, Relation, ResultType, SearchAnswer, SearchParameters, SearchResult,
 };
 
-/// The content to fetch with each result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
     /// Matching lines, each with this many lines around it.
@@ -30,7 +29,6 @@ pub struct Page {
 }
 
 impl Page {
-    /// Fetches the first page of a query.
     pub async fn first(api: &impl Api, query: &str, content: Content) -> Result<Self, Failure> {
         let found = search(api, parameters(query, content)).await?;
         Ok(Self { query: query.to_owned(), content, found })
@@ -40,7 +38,6 @@ impl Page {
         self.found.results.is_empty() && self.found.next_cursor.is_none()
     }
 
-    /// Returns the number of results on all pages.
     fn total(&self) -> Count {
         let SearchAnswer { results, stats, next_cursor, .. } = &self.found;
         match results.first().map(|first| &first.kind) {
@@ -164,7 +161,6 @@ impl Results {
         Ok(results)
     }
 
-    /// Appends the related results of a page.
     pub fn append_related(&mut self, page: Page, answer: &mut Answer) {
         self.total.value += page.found.related.len() as u64;
         self.push(Section::Related, page, answer);

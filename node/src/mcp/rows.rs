@@ -7,7 +7,6 @@ use crate::api::search::{Chunk, ForgePage, Position, Range, ResultType, SearchRe
 
 /// Maximum number of bytes in a row. A longer line continues in the next row.
 const ROW_BYTES: usize = 1_000;
-/// Maximum number of revisions listed after a repository's name.
 const MAX_REVISIONS: usize = 20;
 
 /// Escapes the line breaks of a path or name.

@@ -1,4 +1,4 @@
-//! The tool `search`.
+//! The tool `search`, which runs a query exactly, as a phrase or as a question.
 
 use aeterna_index::search::{Intent, intent, together};
 
@@ -16,7 +16,6 @@ use crate::api::search::{Count, Relation, SearchResult};
 const ENOUGH_FILES: usize = 3;
 /// Number of files shown for a question without `patterntype:question`, including files with exact matches.
 const ANSWERS: i64 = 5;
-/// First words of a question.
 const QUESTION_WORDS: [&str; 7] = ["how", "what", "when", "where", "which", "who", "why"];
 
 pub async fn search(

@@ -38,7 +38,6 @@ impl<A: Api> Tools<A> {
         Self { api }
     }
 
-    /// Runs a tool with a time limit.
     async fn call(
         &self,
         tool: &ToolSpec,

@@ -28,7 +28,7 @@ pub fn best_first(result: &SearchResult, rows: Vec<Row>, cap: usize) -> Vec<Row>
     numbered.into_iter().map(|(_, row)| row).collect()
 }
 
-/// Keeps the rows of `cap` matches with their context. `cursor` returns the cursor for the rows from an index on.
+/// Keeps the rows of `cap` matches with their context. `cursor` builds the cursor that continues at a row index.
 pub fn shorten(rows: &mut Vec<Row>, cap: usize, context: u64, cursor: impl Fn(usize) -> Cursor) {
     let around = usize::try_from(context).unwrap_or(usize::MAX).saturating_mul(2);
     let kept = cap.saturating_mul(around.saturating_add(1));

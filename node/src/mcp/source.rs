@@ -14,11 +14,9 @@ use crate::api::navigation::Place;
 use crate::api::repos::File;
 use crate::api::search::SearchResult;
 
-/// Maximum number of files read for one answer.
 const MAX_FILES: usize = 60;
 /// Size of the largest file that is parsed.
 const MAX_BYTES: usize = 4 << 20;
-/// Maximum number of definitions kept per file.
 const MAX_DEFINITIONS: usize = 20_000;
 
 /// A definition in a file. Lines count from 1.
@@ -88,7 +86,6 @@ impl Source {
             .min_by_key(|(_, one)| (!one.kind.is_callable(), one.extent.end() - one.extent.start()))
     }
 
-    /// Returns the type or function that encloses a definition.
     pub fn container(&self, definition: &Definition) -> Option<&Definition> {
         self.definitions.get(definition.container?).filter(|outer| !is_module(outer))
     }
@@ -105,7 +102,6 @@ fn is_module(definition: &Definition) -> bool {
     matches!(definition.kind, SymbolKind::Module | SymbolKind::Namespace)
 }
 
-/// Reads files for one answer, up to [`MAX_FILES`].
 #[derive(Debug, Default)]
 pub struct Sources {
     read: usize,

@@ -36,7 +36,6 @@ struct Argument {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
-    /// A required string.
     Required,
     Text,
     /// An integer within these bounds.
@@ -161,7 +160,6 @@ pub const TOOLS: [ToolSpec; 5] = [
 ];
 
 impl ToolSpec {
-    /// Returns the tool as it is listed to agents.
     pub fn tool(&self) -> Tool {
         let properties = self.arguments.iter().map(|argument| {
             let schema = match argument.kind {
@@ -189,7 +187,6 @@ impl ToolSpec {
             .with_annotations(ToolAnnotations::new().read_only(true))
     }
 
-    /// Checks the arguments of a call.
     pub fn arguments(&self, given: Option<JsonObject>) -> Result<Arguments, Failure> {
         let mut checked = Vec::new();
         for (name, value) in given.unwrap_or_default() {
@@ -242,7 +239,6 @@ impl ToolSpec {
     }
 }
 
-/// The checked arguments of a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Arguments(Vec<(&'static str, String)>);
 

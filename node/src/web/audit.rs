@@ -1,4 +1,4 @@
-//! The audit log, newest first.
+//! The audit log page, which lists the newest records first.
 
 use aeterna_access::audit::{Chain, Detail};
 use askama::Template;
@@ -63,7 +63,6 @@ fn change(action: &str, operation: &str) -> String {
 #[template(path = "audit.html")]
 struct AuditPage {
     rows: Vec<Row>,
-    /// Cursors of the pages with newer and older records.
     newer: Option<String>,
     older: Option<u64>,
 }

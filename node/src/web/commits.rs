@@ -210,7 +210,6 @@ fn short<'a>(revision: &'a str, commit: &str) -> &'a str {
     if revision == commit { text::commit(revision) } else { revision }
 }
 
-/// A form field for entering a revision.
 struct Field<'a> {
     name: &'static str,
     label: &'static str,

@@ -43,7 +43,6 @@ pub async fn facets(visitor: &Visitor, query: &str) -> String {
     })
 }
 
-/// Counts all results of a query.
 async fn counted(visitor: &Visitor, query: &str) -> Result<SearchAnswer, Problem> {
     counted_and_listed(visitor, query, 1).await
 }

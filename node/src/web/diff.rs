@@ -201,7 +201,6 @@ fn fitting(
     (files, diff.next_offset.map(|offset| (offset, 0)))
 }
 
-/// Builds the heading of a file, without its rows.
 fn heading(name: &str, diff: &Diff, file: &ChangedFile, number: usize) -> ShownFile {
     let (entry, commit) = match &file.new {
         Some(new) => (Some(new), diff.commit.as_str()),

@@ -88,7 +88,6 @@ struct Table {
     text: String,
     columns: usize,
     rows: usize,
-    /// Whether a row was left out.
     is_full: bool,
     /// Number of files whose matches exceed the search's limit per file.
     cut_files: usize,

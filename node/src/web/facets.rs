@@ -23,7 +23,6 @@ const VALUE_MARKUP: usize = 110;
 /// The qualifiers that have a facet, in display order.
 const QUALIFIERS: [&str; 5] = ["repo", "lang", "topic", "author", "updated"];
 
-/// The counted values of a qualifier.
 pub struct List<'q> {
     qualifier: &'static str,
     about: About,
@@ -34,7 +33,6 @@ pub struct List<'q> {
 }
 
 impl<'q> List<'q> {
-    /// Returns a list for each facet of an answer.
     pub fn all(narrowed: &'q Narrowed, about: About, answer: &SearchAnswer) -> Vec<Self> {
         // No filter can narrow a search for accounts.
         if about.is_of_accounts() {
@@ -144,7 +142,6 @@ fn term_of<'q>(choice: &Choice<'q>, value: &str) -> Option<&'q str> {
     })
 }
 
-/// Returns the values of a qualifier in the facets of an answer, with their counts.
 pub fn values_of(qualifier: &str, about: About, answer: &SearchAnswer) -> Vec<(String, Count)> {
     let Some(facets) = &answer.facets else { return Vec::new() };
     let values = match qualifier {
@@ -321,7 +318,6 @@ fn results_of(query: &str, answer: &SearchAnswer) -> String {
     text::counted(repositories, "repository", "repositories")
 }
 
-/// Returns the singular and the plural name of a kind of document.
 pub fn documents_of(about: About) -> (&'static str, &'static str) {
     match about {
         About::Code => ("file", "files"),

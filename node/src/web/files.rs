@@ -106,7 +106,6 @@ pub struct Folder {
     pub finder: Finder,
 }
 
-/// Lists the first page of a folder.
 pub async fn listed(
     visitor: &Visitor,
     name: &str,
@@ -162,7 +161,6 @@ pub async fn entries(
     Ok(entries.collect())
 }
 
-/// The breadcrumbs of a path, and the menu of branches.
 pub struct Breadcrumbs {
     pub repository: String,
     pub link: String,

@@ -1,4 +1,4 @@
-//! Filters for the templates.
+//! Askama filters that make text from repositories safe to display.
 
 use std::fmt::Display;
 

@@ -28,7 +28,6 @@ const MAX_TYPED: usize = 120;
 /// Further words of the input are ignored.
 const MAX_WORDS: usize = 8;
 
-/// The finder's form and its results.
 #[derive(Template)]
 #[template(path = "finder.html")]
 pub struct Finder {

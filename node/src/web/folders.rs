@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use super::query::Narrowed;
 
-/// Prefix of a folder filter.
 const FILTER: &str = "path:^";
 
 /// Counts paths by the subfolders of their deepest common folder, most frequent first. Each returned folder ends with

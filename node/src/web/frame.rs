@@ -36,20 +36,16 @@ impl FastWritable for Html {
 
 impl askama::filters::HtmlSafe for Html {}
 
-/// A link of the main menu.
 #[derive(Clone, Debug)]
 pub struct Link {
     pub to: &'static str,
     pub name: &'static str,
-    /// Whether the link points to the current page.
     pub is_here: bool,
 }
 
-/// The header and menu around a page.
 #[derive(Clone, Debug, Default)]
 pub struct Frame {
     pub title: String,
-    /// The query in the search box.
     pub query: String,
     pub name: Option<String>,
     /// The key under which the browser stores recent searches: the tenant and the principal.

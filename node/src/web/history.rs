@@ -78,7 +78,6 @@ pub fn person(text: &str) -> Html {
 #[template(path = "history.html")]
 struct HistoryPage {
     place: Breadcrumbs,
-    /// Link to the file's page.
     file: String,
     commits: Vec<Row>,
     is_cut_off: bool,

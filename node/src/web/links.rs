@@ -23,12 +23,11 @@ pub fn with_query(page: &str, query: &str) -> String {
     with(page, &format!("q={query}"))
 }
 
-/// Links to all results of a query as CSV.
 pub fn export(query: &str) -> String {
     format!("/search.csv?q={}", value(query))
 }
 
-/// Links to the sign-in, which then returns to `page`.
+/// Links to the sign-in page, which redirects to `page` afterwards.
 pub fn sign_in(page: &str) -> String {
     match page {
         "/" => "/sign-in".to_owned(),
@@ -70,7 +69,6 @@ pub struct Target {
     pub name: String,
     /// The kind of page; empty for the overview.
     pub part: String,
-    /// The path in the repository.
     pub path: Vec<u8>,
 }
 

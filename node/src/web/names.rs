@@ -138,7 +138,6 @@ impl Lookup<'_> {
         }
     }
 
-    /// Fills the panel for the name at the position of the request.
     async fn resolved(
         &self,
         wanted: &FileParameters,

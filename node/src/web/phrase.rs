@@ -24,8 +24,8 @@ pub struct Phrase {
     pub files: Count,
 }
 
-/// Returns the phrase if the request is for the first page of plain words, and some file has them
-/// in a row. Blocks.
+/// Returns the phrase if the request is for the first page of a plain-word query, and some file contains the words as a
+/// phrase. Blocks.
 ///
 /// Errors give `None`: the search for the words then runs as typed, and reports its own errors.
 pub fn find(state: &Arc<AppState>, caller: &Caller, request: &SearchRequest) -> Option<Phrase> {

@@ -8,10 +8,8 @@ use super::{filters, links, signature, text};
 use crate::api::navigation::{Confidence, Navigation, Place};
 use crate::api::search::{Count, Relation};
 
-/// Maximum number of listed uses per group.
 pub const MAX_USES: usize = 200;
 pub const MAX_USES_OF_FILE: usize = 40;
-/// Maximum number of lines shown of a hover text.
 const MAX_HOVER_LINES: usize = 16;
 
 pub struct Definition {

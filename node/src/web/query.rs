@@ -55,7 +55,6 @@ fn rewrite(query: &Query, code: AlertCode) -> Option<String> {
     query.alerts.iter().find(|alert| alert.code == code).and_then(|alert| alert.rewrite.clone())
 }
 
-/// A query to which filters can be added.
 pub struct Narrowed {
     query: String,
     /// Whether the query is an `OR`, so that an appended filter would restrict only one side.
@@ -85,7 +84,6 @@ impl Narrowed {
         history_kind(&self.query).is_some()
     }
 
-    /// Returns the query with one more filter.
     pub fn with(&self, filter: &str) -> String {
         let simple = format!("{} {filter}", self.query);
         let grouped = || parsed(&simple).and_then(|query| rewrite(&query, AlertCode::UngroupedOr));
@@ -138,7 +136,6 @@ impl Choice<'_> {
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
     }
 
-    /// Returns the query without one of these filters.
     pub fn without(&self, term: &str) -> String {
         let others: Vec<&str> = self.terms.iter().copied().filter(|one| *one != term).collect();
         self.replaced(&others)

@@ -1,4 +1,4 @@
-//! The list of repositories, and the page of each.
+//! The repository list, the page of each repository, and the forms that change repositories.
 
 use aeterna_access::Action;
 use aeterna_repo::Stage;
@@ -82,7 +82,7 @@ impl RepositoryView {
         }
     }
 
-    /// Returns whether the repository is archived or being archived.
+    /// Also true while the repository is being archived.
     pub fn is_archived(&self) -> bool {
         matches!(&*self.about.state, "archiving" | "archived")
     }
@@ -152,7 +152,6 @@ pub struct AddForm {
     branches: String,
 }
 
-/// Splits a form field at spaces and commas.
 fn globs_of(field: &str) -> Vec<String> {
     let globs = field.split([' ', ',']).filter(|one| !one.is_empty());
     globs.map(str::to_owned).collect()

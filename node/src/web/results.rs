@@ -1,4 +1,4 @@
-//! Prepares search results for the page.
+//! Groups search results by repository, and fits their lines into the size limit of a page.
 
 use aeterna_index::query::regex::escaped;
 
@@ -41,7 +41,6 @@ pub struct Hit {
     pub is_passage: bool,
     /// Link to the first match in the file.
     pub link: String,
-    /// The path, with its matches marked.
     pub path: Html,
     /// Language, number of matches and branches.
     pub about: Vec<String>,

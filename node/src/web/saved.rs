@@ -113,7 +113,6 @@ pub async fn list_sets(visitor: Visitor) -> Result<Response, Problem> {
     list(&visitor, SETS, repository_sets(&visitor).await?)
 }
 
-/// The fields of the form for a set or a saved search.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub struct Fields {

@@ -9,7 +9,6 @@ use crate::api::repos::Repository;
 use crate::api::search::{SearchAnswer, SearchParameters};
 use crate::http::problem::Problem;
 
-/// Minimum length of an abbreviated commit id.
 const SHORTEST_COMMIT: usize = 7;
 
 /// The indexed revision that is searched for a page.
@@ -37,13 +36,11 @@ impl Scope {
         }
     }
 
-    /// Returns the qualifiers that select the revision.
     pub fn filter(&self) -> String {
         format!("{} {}", filter("repo", &self.repository), filter("rev", &self.revision))
     }
 }
 
-/// Returns a qualifier that selects one path.
 pub fn file(path: &[u8]) -> String {
     format!("path:/^{}$/", literal(path))
 }

@@ -39,7 +39,6 @@ use crate::http::repos::visible_repositories;
 use crate::http::search::{of_one_kind, request_of};
 use crate::http::{blocking, related};
 
-/// Lines of context above and below a match.
 const CONTEXT: i64 = 1;
 /// Results per page: few enough to render at each keystroke.
 const RESULTS: i64 = 30;
@@ -104,7 +103,6 @@ struct Results {
     /// Set if the query is a question, whose exact matches are accidental. The matches are then collapsed under this
     /// heading.
     folded: Option<String>,
-    /// A link to all results as CSV.
     export: Option<String>,
     /// The URL-encoded query, for the links that save it.
     saving: String,
@@ -149,7 +147,6 @@ struct InHistory {
     all: String,
 }
 
-/// The repositories that can be searched.
 struct Searched {
     repositories: Vec<(String, String, String)>,
     has_more: bool,

@@ -133,7 +133,6 @@ fn failed(state: &AppState, to: &str, failure: &SignInFailure) -> Response {
     shown(state, to, Some(failure))
 }
 
-/// Returns the public URL of a page.
 pub fn public_url(state: &AppState, headers: &HeaderMap, page: &str) -> Result<Url, Problem> {
     let base = match &state.config.public_url.0 {
         Some(url) => url.trim_end_matches('/').to_owned(),

@@ -6,7 +6,6 @@ use super::highlight::{Style, snippet_colours};
 
 /// Number of lines above and below a definition that are searched for its comment and parameters.
 pub const CONTEXT: u64 = 8;
-/// Maximum number of bytes shown of a line.
 const MAX_LINE: usize = 160;
 /// Maximum number of bytes shown before the name in a use.
 const MAX_BEFORE: usize = 32;

@@ -12,7 +12,6 @@ use crate::api::search::{Chunk, Symbol};
 pub const SHOWN_CHUNKS: usize = 4;
 /// Number of lines shown before a file is unfolded.
 const SHOWN_LINES: usize = 12;
-/// Maximum number of bytes shown of a line.
 const LINE_BYTES: usize = 400;
 /// Bytes shown before the first match in a line that is truncated.
 const LEADING_BYTES: usize = 120;
@@ -66,7 +65,6 @@ impl Room {
 
 /// Renders the chunks of one file.
 pub struct Snippets<'a> {
-    /// Link to the file's page.
     pub page: &'a str,
     pub language: &'a str,
     /// Whether all lines are shown, rather than only matches and their context.
@@ -135,7 +133,6 @@ impl Snippets<'_> {
         last.map_or(0, |last| most.min(last + 2))
     }
 
-    /// Renders the first `most` lines of a chunk.
     pub fn lines(&self, chunk: &Chunk, most: usize) -> Vec<Line> {
         let chunk = chunk.readable();
         let mut content = bytes_of(&chunk.content, chunk.content_base64.as_deref());

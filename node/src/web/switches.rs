@@ -1,4 +1,4 @@
-//! Links above the results that add a frequent qualifier to the query, or remove it.
+//! Links above the results that toggle common qualifiers in the query.
 
 use aeterna_index::query::About;
 use aeterna_index::search::{Intent, about, intent};

@@ -1,4 +1,4 @@
-//! The page with API tokens.
+//! The page that lists, creates and revokes API tokens.
 
 use aeterna_access::Action;
 use askama::Template;

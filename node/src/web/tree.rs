@@ -18,7 +18,6 @@ const SHOWN_ENTRIES: usize = 60;
 const MAX_LOADED: usize = 2_000;
 const CONCURRENT_FOLDERS: usize = 4;
 
-/// The entries of one folder.
 #[derive(Template)]
 #[template(path = "tree_level.html")]
 struct Level {

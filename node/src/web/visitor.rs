@@ -42,7 +42,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Visitor {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
-        // This cannot fail: `admit` runs before all pages that have a visitor.
+        // This cannot fail: `admit` runs before every handler that uses this extractor.
         parts.extensions.get::<Self>().cloned().ok_or_else(Problem::internal)
     }
 }

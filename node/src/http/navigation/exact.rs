@@ -42,7 +42,7 @@ impl Listing {
         Self { directory, by_path }
     }
 
-    /// Returns a file's number in the index, if the indexer saw the same content as `source`.
+    /// Returns a file's number in the index, unless `source` differs from the content that was indexed.
     fn number(&self, path: &str, source: &Source) -> Option<u32> {
         let Directory { paths, contents, .. } = &self.directory;
         let at = self.by_path.binary_search_by_key(&path, |file| paths[*file as usize].as_str());
@@ -51,7 +51,6 @@ impl Listing {
     }
 }
 
-/// An uploaded SCIP index of one of the lookup's repositories.
 #[derive(Clone)]
 struct Index {
     root: u32,
@@ -167,7 +166,7 @@ impl<'a> Indexes<'a> {
         self.workspace.gap("requestFailed", &message, Some(&upload.to_string()));
     }
 
-    /// Reads the index's data about a file, if the indexer saw the same content.
+    /// Reads the index's data about a file, unless the file has changed since it was indexed.
     fn stored<T>(
         &self,
         index: &Index,

@@ -21,7 +21,7 @@ const RESOLVER_TIME: Duration = Duration::from_secs(10);
 /// Maximum number of files in other repositories that are checked for the definition of an external symbol.
 const MAX_EXTERNAL_FILES: usize = 20;
 pub const MAX_HITS: usize = 5_000;
-/// The resolver's budget grows by this many searches, and this many files, for each file on a page of references.
+/// For each file on a page of references, the resolver's limits on searches and on files both grow by this number.
 const LIMITS_PER_FILE: usize = 4;
 /// Languages whose files use each other's definitions.
 const FAMILIES: &[&[&str]] = &[
@@ -30,7 +30,6 @@ const FAMILIES: &[&[&str]] = &[
     &["Java", "Kotlin", "Scala"],
 ];
 
-/// Returns the names of the languages in the same family as `language`.
 pub fn family(language: Option<Language>) -> Vec<&'static str> {
     let Some(language) = language.map(Language::name) else { return Vec::new() };
     let family = FAMILIES.iter().find(|family| family.contains(&language));

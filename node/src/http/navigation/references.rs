@@ -30,7 +30,6 @@ pub struct Page {
 }
 
 impl<'a> Subject<'a> {
-    /// Returns the references on a page, and the cursor of the next one.
     pub fn references(&mut self, page: Page) -> Result<(Vec<Hit>, Option<Cursor>), Problem> {
         // In files without a SCIP index, names are resolved by syntax and compared with this definition.
         let exact = self.exact_definitions().into_iter().next();

@@ -158,7 +158,6 @@ impl Workspace {
         Rc::clone(&self.roots.borrow()[number as usize])
     }
 
-    /// Records a reason why the answer may be incomplete.
     pub fn gap(&self, reason: &str, message: &str, item: Option<&str>) {
         let items = item.map(str::to_owned).into_iter().collect();
         self.add_gap(Skipped { reason: reason.to_owned(), message: message.to_owned(), items });
@@ -203,7 +202,6 @@ impl Workspace {
         None
     }
 
-    /// Returns the qualifiers that select a root.
     pub fn within(&self, root: u32) -> String {
         let root = self.root(root);
         format!("repo:{} rev:{}", quoted(&root.repository.name), quoted(&root.revision))

@@ -139,7 +139,7 @@ struct Reader {
     has_revision: bool,
     /// Whether the query has a condition on documents, and not only on repositories.
     is_about_documents: bool,
-    /// The name of a qualifier in the query that applies only to commits, if there is such a qualifier.
+    /// The name of a commit-only qualifier in the query, if it has one.
     of_commits: Option<&'static str>,
 }
 

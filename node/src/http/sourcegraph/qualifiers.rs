@@ -114,7 +114,6 @@ pub fn meaning(name: &str, value: &str, kind: PatternType) -> Result<Meaning, St
     }
 }
 
-/// Quotes a value for this server's language.
 fn in_quotes(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', r"\\").replace('"', "\\\""))
 }

@@ -43,7 +43,6 @@ async fn run(
     list(state, caller, parse::parse(&asked.q).map_err(refused)?, as_map).await
 }
 
-/// Lists the repositories with a document that satisfies a query.
 pub async fn list(
     state: &Arc<AppState>,
     caller: &Arc<Caller>,

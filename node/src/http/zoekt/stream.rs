@@ -59,7 +59,6 @@ pub async fn stream(
         .map(|message| message.unwrap_or_else(|lost| Err(Status::internal(lost.to_string())))))
 }
 
-/// Sends files as they are found.
 struct Files {
     sender: Sender<Result<StreamSearchResponse, Status>>,
     api: InProcess,

@@ -12,7 +12,6 @@ const MAX_LINK: usize = 2_000;
 /// Prefix of the ids in a document, so that they cannot collide with the page's own ids.
 const ID_PREFIX: &str = "doc-";
 
-/// A file or folder at a revision.
 #[derive(Clone, Debug)]
 pub struct Location {
     pub repository: String,

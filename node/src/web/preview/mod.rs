@@ -34,7 +34,6 @@ const MAX_PAGE: usize = 90_000;
 /// Larger notebooks, in bytes, are shown as source.
 const MAX_NOTEBOOK: usize = 32 << 20;
 
-/// The parameters of a page that concern previews.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct View {

@@ -10,7 +10,6 @@ use super::markdown;
 use super::writer::{Rendered, Writer, shortened};
 use crate::web::links;
 
-/// Maximum number of bytes of text shown per output.
 const MAX_OUTPUT: usize = 6_000;
 const SVG: &str = "image/svg+xml";
 const IMAGES: [&str; 4] = ["image/png", "image/jpeg", "image/gif", SVG];
@@ -81,7 +80,6 @@ fn write_output(output: &Value, image: &str, writer: &mut Writer<'_>) {
     writer.code_block("", &format!("{}{more}", shortened(&text, MAX_OUTPUT)), class);
 }
 
-/// Returns the bytes of an output's image.
 pub fn image(text: &str, cell: usize, output: usize) -> Option<Vec<u8>> {
     let notebook: Value = serde_json::from_str(text).ok()?;
     let data = &notebook["cells"][cell]["outputs"][output]["data"];

@@ -17,7 +17,6 @@ const CHUNK: usize = 200;
 const MAX_LABEL: usize = 300;
 const HEADINGS: [&str; 6] = ["h1", "h2", "h3", "h4", "h5", "h6"];
 
-/// One page of a document.
 pub struct Rendered {
     pub html: Html,
     /// Where the next page begins.
