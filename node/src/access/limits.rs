@@ -39,7 +39,7 @@ struct Consumer {
 struct Usage {
     /// The "theoretical arrival time" of the generic cell rate algorithm: each request moves it forward by one
     /// interval.
-    even_until: Instant,
+    theoretical_arrival: Instant,
     /// Each request in progress holds a clone, so the reference count gives the number of requests.
     in_progress: Arc<()>,
 }
@@ -102,7 +102,7 @@ impl Limits {
         evict(&mut used, now);
         let counted = consumers.map(|(consumer, allowance)| {
             let usage = used.entry(consumer).or_insert_with(|| Usage::new(now));
-            usage.even_until = usage.even_until.max(now) + allowance.interval();
+            usage.theoretical_arrival = usage.theoretical_arrival.max(now) + allowance.interval();
             Arc::clone(&usage.in_progress)
         });
         Ok(Some(InProgress { _counted: counted }))
@@ -117,7 +117,7 @@ fn evict(used: &mut HashMap<Consumer, Usage>, now: Instant) {
         used.len() >= MAX_ENTRIES && used.len() == used.capacity()
     };
     if is_full(used) {
-        used.retain(|_, usage| usage.even_until > now || usage.in_progress() > 0);
+        used.retain(|_, usage| usage.theoretical_arrival > now || usage.in_progress() > 0);
     }
     if is_full(used) {
         used.retain(|_, usage| usage.in_progress() > 0);
@@ -135,7 +135,7 @@ impl Allowance {
 
 impl Usage {
     fn new(now: Instant) -> Self {
-        Self { even_until: now, in_progress: Arc::default() }
+        Self { theoretical_arrival: now, in_progress: Arc::default() }
     }
 
     fn in_progress(&self) -> u64 {
@@ -150,7 +150,7 @@ impl Usage {
         if concurrent > 0 && self.in_progress() >= concurrent {
             return Err((LimitKind::Concurrency, concurrent, Duration::from_secs(1)));
         }
-        let ahead = self.even_until.saturating_duration_since(now) + allowance.interval();
+        let ahead = self.theoretical_arrival.saturating_duration_since(now) + allowance.interval();
         match ahead.checked_sub(AVERAGED_OVER) {
             Some(wait) if per_second > 0 && !wait.is_zero() => {
                 Err((LimitKind::Rate, per_second, wait))

@@ -149,10 +149,10 @@ fn kind_of(event: &AuditEvent) -> [String; 6] {
     let AuditEvent { tenant, principal, sign_in, action, resource, detail, .. } = event;
     let standing = event.caller().map(|caller| Entitlements::from(&caller).to_string());
     // A decision about a tenant or the cluster does not depend on the resource's name.
-    let of_all = action.parse().is_ok_and(|action: Action| {
+    let ignores_resource = action.parse().is_ok_and(|action: Action| {
         matches!(action.resource(), ResourceKind::Tenant | ResourceKind::Cluster)
     });
-    let resource = if of_all { "" } else { resource };
+    let resource = if ignores_resource { "" } else { resource };
     let standing = standing.as_ref().unwrap_or(detail);
     [tenant, principal, sign_in, action, resource, standing].map(|text| text.to_owned())
 }

@@ -64,7 +64,11 @@ impl<'a> MissingRepositories<'a> {
         let Self { connection, all, .. } = self;
         let status_of = |known: TrackedRepository| {
             let status = match is_suspicious && is_private(&known) {
-                true => RepositoryStatus::unconfirmed(connection, &known.connected, doubt()),
+                true => RepositoryStatus::unconfirmed(
+                    connection,
+                    &known.connected,
+                    lost_access_problem(),
+                ),
                 false => RepositoryStatus::gone(connection, &known.connected),
             };
             (Some(known), status)
@@ -73,7 +77,7 @@ impl<'a> MissingRepositories<'a> {
     }
 }
 
-fn doubt() -> ForgeProblem {
+fn lost_access_problem() -> ForgeProblem {
     let reason = format!(
         "the forge answers 404 for it and for most other private repositories: the credential may have lost its access. \
          It stays for {} days, unless `aeterna repo rm` removes it",

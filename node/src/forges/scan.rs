@@ -384,7 +384,7 @@ impl<'a> Scan<'a> {
 
     /// Returns whether an error affects only one repository. One unanswered request counts as such an error; two in a
     /// row mean that the forge is down.
-    fn is_about_one(&self, error: &ForgeError) -> bool {
+    fn affects_one_repository(&self, error: &ForgeError) -> bool {
         match error {
             ForgeError::Unreachable { .. } => !self.is_silent.swap(true, Ordering::Relaxed),
             ForgeError::Limited { .. }
@@ -414,7 +414,7 @@ impl<'a> Scan<'a> {
                 false => Ok(Readers::default()),
             };
             readers = Some(match found {
-                Err(error) if self.is_about_one(&error) => {
+                Err(error) if self.affects_one_repository(&error) => {
                     why = Some(problem(&error));
                     Readers::default()
                 }
@@ -461,7 +461,7 @@ impl<'a> Scan<'a> {
                 let Some(listed) = found else { return Ok(None) };
                 self.of(listed).await?
             }
-            (Err(error), Some(known)) if self.is_about_one(&error) => {
+            (Err(error), Some(known)) if self.affects_one_repository(&error) => {
                 let status = RepositoryStatus::unconfirmed(
                     self.connection,
                     &known.connected,

@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cursors_come_back_and_others_do_not() {
+    fn cursors_round_trip_and_damaged_ones_are_refused() {
         let place = NodeCursor {
             node: "a-1".parse().unwrap(),
             shards: vec![(3, 9)],

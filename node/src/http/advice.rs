@@ -90,8 +90,9 @@ impl Advisor<'_> {
             let Some((results, response)) = found else { return };
             if results.is_empty() {
                 // The suggested query has no results either, so remove the suggestion.
-                let leads_here = |alert: &&mut Alert| alert.rewrite.as_ref() == Some(&query);
-                let alerts = answer.alerts.iter_mut().filter(leads_here);
+                let suggests_this_query =
+                    |alert: &&mut Alert| alert.rewrite.as_ref() == Some(&query);
+                let alerts = answer.alerts.iter_mut().filter(suggests_this_query);
                 alerts.for_each(|alert| alert.rewrite = None);
                 continue;
             }
@@ -236,7 +237,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nearest_repository_is_named() {
+    fn the_most_similar_repository_is_suggested() {
         let names = ["pallets/flask", "src/click", "src/click-plugins", "acme/billing-service"];
         let names = names.map(str::to_owned);
         for (typed, expected) in [
@@ -254,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repository_is_looked_for_without_its_revision() {
+    fn the_revision_is_stripped_from_a_repo_qualifier() {
         for (written, expected) in [
             ("repo:a/b@main", "repo:a/b"),
             ("r:x", "r:x"),

@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn harmless_ids_are_taken_and_others_replaced() {
+    fn safe_request_ids_are_kept_and_others_replaced() {
         for good in ["a", "0190f-A_b.c", &"x".repeat(128)] {
             assert_eq!(request_id(&headers(REQUEST_ID, good)), good);
         }
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn only_valid_traces_are_taken() {
+    fn invalid_traceparent_headers_are_ignored() {
         let trace = "0af7651916cd43dd8448eb211c80319c";
         let of = |value: &str| trace_id(&headers(TRACE_PARENT, value));
         assert_eq!(of(&format!("00-{trace}-b7ad6b7169203331-01")).as_deref(), Some(trace));

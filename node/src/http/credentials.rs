@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn public_keys_are_no_secrets() {
+    fn public_keys_are_refused_as_secrets() {
         for text in [
             "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGb me@host\n",
             "ssh-rsa AAAAB3NzaC1yc2E",
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn the_api_of_an_app_is_that_of_its_github() {
+    fn github_api_url_follows_from_the_prefix() {
         for (prefix, is_http, expected) in [
             ("github.com/acme", false, "https://api.github.com"),
             ("acme.ghe.com", false, "https://api.acme.ghe.com"),
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn the_kind_follows_from_what_is_given() {
+    fn credential_kind_is_inferred_from_the_fields() {
         assert_eq!(kind(|_| {}), Ok("token"));
         assert_eq!(kind(|body| body.user = Some("me".to_owned())), Ok("password"));
         assert_eq!(kind(|body| body.known_hosts = Some(String::new())), Ok("ssh-key"));

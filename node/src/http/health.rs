@@ -233,7 +233,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pause_names_no_repository_to_strangers() {
+    fn anonymous_readiness_names_no_repository() {
         let ready = Ready {
             status: "ready",
             jobs_running: Some(1),

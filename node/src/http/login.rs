@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_sign_in_is_renewed_once_for_commands_side_by_side() {
+    async fn concurrent_commands_renew_a_sign_in_once() {
         let (renewals, asked) = (Renewals::default(), AtomicU32::new(0));
         let session = |name: &str| LoginSession { session: name.to_owned() };
         let renew = || async {

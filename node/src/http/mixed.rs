@@ -228,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kinds_take_turns_whatever_a_page_holds() {
+    fn kinds_alternate_at_any_page_size() {
         // The number of results of each kind.
         let there = [3, 0, 1, 6];
         let pages_of = |size: usize| {

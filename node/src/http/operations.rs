@@ -66,11 +66,11 @@ async fn metrics(State(state): State<Arc<AppState>>) -> Result<Response, Problem
 /// Removes all metrics with a tenant label. Other metrics have the totals: searches by outcome,
 /// requests by route.
 fn without_tenants(metrics: &str) -> String {
-    let is_of_one = |line: &str| {
+    let has_tenant_label = |line: &str| {
         !line.starts_with('#') && (line.contains("{tenant=\"") || line.contains(",tenant=\""))
     };
     // Filtering line by line is safe, because line breaks in labels are escaped.
-    metrics.split_inclusive('\n').filter(|line| !is_of_one(line)).collect()
+    metrics.split_inclusive('\n').filter(|line| !has_tenant_label(line)).collect()
 }
 
 #[cfg(test)]

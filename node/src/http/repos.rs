@@ -123,7 +123,7 @@ pub async fn list(
     let more = found.len() > limit as usize;
     found.truncate(limit as usize);
     let next_cursor = found.last().filter(|_| more).map(|last| encode_cursor(last.name.as_bytes()));
-    place(&state, &caller, &mut found).await?;
+    recount_queue_positions(&state, &caller, &mut found).await?;
     let repositories = shown(&state, &caller, found).await?;
     Ok(Json(RepositoryList { repositories, next_cursor }))
 }
@@ -157,7 +157,7 @@ async fn visible_repositories_in(
 }
 
 /// Recomputes queue positions, counting only the repositories that the caller may find.
-pub async fn place(
+pub async fn recount_queue_positions(
     state: &AppState,
     caller: &Caller,
     repositories: &mut [aeterna_repo::Repository],
@@ -176,7 +176,7 @@ async fn shown_to(
     caller: &Caller,
     mut repository: aeterna_repo::Repository,
 ) -> Result<Json<Repository>, Problem> {
-    place(state, caller, std::slice::from_mut(&mut repository)).await?;
+    recount_queue_positions(state, caller, std::slice::from_mut(&mut repository)).await?;
     shown_one(state, caller, repository).await
 }
 

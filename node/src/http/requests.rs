@@ -23,7 +23,7 @@ use super::approvals;
 use super::extract::{JsonBody, Parameters};
 use super::forward::{NewId, forward};
 use super::problem::{ForwardingErrors, Problem};
-use super::repos::{NoParameters, limit_of, may_find, place};
+use super::repos::{NoParameters, limit_of, may_find, recount_queue_positions};
 use crate::api::problem::ProblemBody;
 use crate::api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
 use crate::cluster::Location;
@@ -95,7 +95,7 @@ async fn answer(
         None => None,
     };
     let mut repository = repository.filter(may_find(state, caller));
-    place(state, caller, repository.as_mut_slice()).await?;
+    recount_queue_positions(state, caller, repository.as_mut_slice()).await?;
     let repository = repository.map(Into::into);
     Ok(Json(RepositoryRequest { repository, ..shown(state, caller, request) }))
 }

@@ -183,13 +183,13 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used)]
     use super::*;
-    use rcgen::{CertifiedKey as Made, KeyPair, generate_simple_self_signed};
+    use rcgen::{CertifiedKey as Generated, KeyPair, generate_simple_self_signed};
     use tokio::net::TcpListener;
     use tokio_rustls::TlsConnector;
     use tokio_rustls::rustls::pki_types::ServerName;
     use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-    fn made() -> Made<KeyPair> {
+    fn self_signed() -> Generated<KeyPair> {
         generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap()
     }
 
@@ -209,7 +209,7 @@ mod tests {
     /// Performs a handshake in memory, and returns the negotiated protocol.
     async fn negotiated(
         tls: &Tls,
-        trusted: &Made<KeyPair>,
+        trusted: &Generated<KeyPair>,
         offered: &[&[u8]],
         is_http1_only: bool,
     ) -> io::Result<Option<Vec<u8>>> {
@@ -235,7 +235,7 @@ mod tests {
 
     #[tokio::test]
     async fn clients_get_the_protocol_that_they_offer_and_http2_if_they_can() {
-        let (folder, made) = (tempfile::tempdir().unwrap(), made());
+        let (folder, made) = (tempfile::tempdir().unwrap(), self_signed());
         let config = configured(folder.path(), &made.cert.pem(), &made.signing_key.serialize_pem());
         let tls = Tls::open(&config).unwrap().unwrap();
         let both: &[&[u8]] = &[b"http/1.1", b"h2"];
@@ -253,7 +253,7 @@ mod tests {
 
     #[tokio::test]
     async fn changed_files_are_loaded_and_unusable_ones_are_not() {
-        let (folder, old, new) = (tempfile::tempdir().unwrap(), made(), made());
+        let (folder, old, new) = (tempfile::tempdir().unwrap(), self_signed(), self_signed());
         let config = configured(folder.path(), &old.cert.pem(), &old.signing_key.serialize_pem());
         let tls = Tls::open(&config).unwrap().unwrap();
         // The certificate is new but the key is still old, as in the middle of a renewal.
@@ -272,7 +272,7 @@ mod tests {
 
     #[test]
     fn no_error_quotes_the_key() {
-        let (folder, made) = (tempfile::tempdir().unwrap(), made());
+        let (folder, made) = (tempfile::tempdir().unwrap(), self_signed());
         // Environment variables may lose the line breaks of a key.
         let key = made.signing_key.serialize_pem().replace('\n', " ");
         let config = configured(folder.path(), &made.cert.pem(), &key);

@@ -217,7 +217,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    fn asks(caller: &Caller, change: impl FnOnce(&mut TokenRequest)) -> bool {
+    fn exceeds(caller: &Caller, change: impl FnOnce(&mut TokenRequest)) -> bool {
         let mut request = TokenRequest::default();
         change(&mut request);
         exceeds_caller(caller, &new_token(caller, request, OffsetDateTime::now_utc()).unwrap())
@@ -227,13 +227,13 @@ mod tests {
     fn a_token_gives_no_more_than_its_creator_has() {
         let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
         let all = Caller { roles: names(&["developer"]), ..Caller::local() };
-        assert!(!asks(&all, |_| {}));
-        assert!(!asks(&all, |request| request.scopes = Some(names(&["search"]))));
-        assert!(asks(&all, |request| request.roles = Some(names(&["lead"]))));
-        assert!(asks(&all, |request| request.groups = Some(names(&["payments"]))));
-        assert!(asks(&all, |request| request.principal = Some("ann".to_owned())));
+        assert!(!exceeds(&all, |_| {}));
+        assert!(!exceeds(&all, |request| request.scopes = Some(names(&["search"]))));
+        assert!(exceeds(&all, |request| request.roles = Some(names(&["lead"]))));
+        assert!(exceeds(&all, |request| request.groups = Some(names(&["payments"]))));
+        assert!(exceeds(&all, |request| request.principal = Some("ann".to_owned())));
         let restricted = Caller { scopes: Some([Scope::Search].into()), ..all };
-        assert!(!asks(&restricted, |_| {}));
-        assert!(asks(&restricted, |request| request.scopes = Some(names(&["cluster"]))));
+        assert!(!exceeds(&restricted, |_| {}));
+        assert!(exceeds(&restricted, |request| request.scopes = Some(names(&["cluster"]))));
     }
 }

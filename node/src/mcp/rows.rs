@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn other_results_are_titles() {
+    fn results_without_lines_show_only_a_title() {
         assert_eq!(text(matches(&result(&json!({"path": "a\nb"})), 0)), ["o/r:a\\nb"]);
         assert_eq!(text(matches(&result(&json!({"type": "repository", "path": ""})), 0)), ["o/r"]);
         let page = json!({

@@ -41,7 +41,7 @@ impl BasePath {
     pub fn serve(self, routes: Router) -> Router {
         let (shortened, linked) = (self.clone(), self);
         let below = ServiceBuilder::new()
-            .map_request(move |request: Request| shortened.take_off(request))
+            .map_request(move |request: Request| shortened.strip_from(request))
             .service(routes.clone());
         // The last layer runs first on requests. Links are changed before pages are compressed.
         routes
@@ -51,7 +51,7 @@ impl BasePath {
             .layer(CompressionLayer::new())
     }
 
-    fn take_off(&self, mut request: Request) -> Request {
+    fn strip_from(&self, mut request: Request) -> Request {
         let uri = request.uri();
         let rest = uri.path_and_query().and_then(|path| path.as_str().strip_prefix(self.as_str()));
         let shorter = match rest {
@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_of_tags_get_the_path_wherever_a_page_is_cut() {
+    fn links_get_the_base_path_across_chunk_boundaries() {
         let page = "<a href=\"/r/a\">href=\"/b\"</a><a class=\"x\" href=\"/\"><script src=\"/a.js\" defer>\
                     <form action=\"/c\"><a href=\"//e/f\"><a href=\"#L1\"><a href=\"https://e/\">";
         let wanted = "<a href=\"/s/r/a\">href=\"/b\"</a><a class=\"x\" href=\"/s/\"><script src=\"/s/a.js\" defer>\
@@ -155,10 +155,10 @@ mod tests {
     }
 
     #[test]
-    fn requests_lose_the_path_and_nothing_else() {
+    fn only_the_base_path_is_stripped_from_requests() {
         let of = |uri: &str| {
             let request = Request::get(uri).body(Body::empty()).unwrap();
-            BasePath("/code".into()).take_off(request).uri().to_string()
+            BasePath("/code".into()).strip_from(request).uri().to_string()
         };
         for (asked, served) in [
             ("/code", "/"),

@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn text_stays_text() {
+    fn text_is_escaped() {
         let mut html = Html::default();
         escape("<script>alert(\"1\" & '2')</script>\r\na\rb\u{202e}", &mut html);
         let expected = "&lt;script&gt;alert(&quot;1&quot; &amp; &#39;2&#39;)&lt;/script&gt;\n\
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn backquotes_stand_around_code() {
+    fn backquoted_text_becomes_code() {
         for (text, expected) in [
             ("a `(` is <not> closed", "a <code>(</code> is &lt;not&gt; closed"),
             ("`<b>` and `x", "<code>&lt;b&gt;</code> and `x"),
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_and_colours_may_cross() {
+    fn marks_and_colours_may_overlap() {
         let styles = vec![(0..4, Style::Comment), (5..7, Style::Keyword)];
         let marks = [mark(2..6), mark(6..6), mark(8..20)];
         let code = Code { text: b"abcd<fgh\xffj", styles: &styles, marks: &marks };

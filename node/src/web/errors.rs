@@ -20,7 +20,7 @@ struct ErrorPage<'a> {
 }
 
 /// Renders the problems of all routes outside the API as error pages.
-pub async fn for_people(request: Request, next: Next) -> Response {
+pub async fn as_pages(request: Request, next: Next) -> Response {
     let accepts_pages = request
         .headers()
         .get(header::ACCEPT)

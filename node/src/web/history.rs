@@ -197,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_commits_say_stays_text() {
+    fn commit_authors_and_summaries_are_escaped() {
         let commit = Commit {
             id: "0123456789abcdef".to_owned(),
             author: "<b> of the house of names <a@b>".to_owned(),

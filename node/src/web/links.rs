@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_name_and_path_leads_back_to_itself() {
+    fn names_and_paths_round_trip_through_links() {
         for (name, file) in [
             ("owner/name", &b"src/main.rs"[..]),
             ("gruppe/täst/x.y", b"a b/-/c?d#e%20&f"),

@@ -79,7 +79,7 @@ pub fn router(state: Arc<AppState>) -> Router {
         let agents = mcp::http::routes(api.clone(), &shared);
         pages(api, shared).merge(agents)
     };
-    let routes = http::router(state, all).layer(from_fn(errors::for_people));
+    let routes = http::router(state, all).layer(from_fn(errors::as_pages));
     match path {
         Some(path) => path.serve(routes),
         None => routes,

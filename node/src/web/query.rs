@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn filters_can_be_taken_out() {
+    fn filters_can_be_removed() {
         let of = |query| {
             let filters = filters(query).into_iter();
             filters.map(|filter| (filter.text, filter.without)).collect::<Vec<_>>()
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filter_is_read_as_it_was_written() {
+    fn filter_values_round_trip() {
         for value in ["C#", "A \"b\" <c@d>", "a\\", "\\\""] {
             let read = name_and_value(&filter("L", value));
             assert_eq!(read, Some(("lang".to_owned(), value.to_owned())));
@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_within_the_query() {
+    fn ranges_are_clamped_to_the_query() {
         assert_eq!(parts("foo lang:x y", 9, 10), ["foo lang:", "x", " y"]);
         assert_eq!(parts("äö", 1, 99), ["", "äö", ""]);
     }

@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_have_no_meaning_in_a_query() {
+    fn paths_are_escaped_in_queries() {
         assert_eq!(file(b"a b/\xe9.c"), r"path:/^a\x{20}b\x{2f}(?-u:\xe9)\x{2e}c$/");
         assert_eq!(neighbours(b"a/b.c"), r"path:/^a\x{2f}[^\/]*$/");
         assert_eq!(neighbours(b"b.c"), r"path:/^[^\/]*$/");

@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sign_in_leads_to_pages_of_this_server_alone() {
+    fn sign_in_redirects_only_to_this_server() {
         for page in ["/", "/search?q=a%20b", "/r/a/b/-/file/x?rev=y"] {
             assert_eq!(local(page), page);
         }

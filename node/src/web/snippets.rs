@@ -94,13 +94,13 @@ impl Snippets<'_> {
                 is_cut = self.is_passage || loses_match || at + 1 < found.len();
             }
             room.take(&lines);
-            let place = match self.may_fold {
+            let shown = match self.may_fold {
                 false => lines.len(),
                 true if at < SHOWN_CHUNKS => SHOWN_LINES.saturating_sub(count),
                 true => 0,
             };
             count += lines.len();
-            more.push(self.fold(&mut lines, place));
+            more.push(self.fold(&mut lines, shown));
             chunks.push(lines);
             if !is_whole {
                 break;
@@ -113,12 +113,12 @@ impl Snippets<'_> {
         (chunks, more, is_cut)
     }
 
-    /// Splits off the lines after the first `place` lines. Context lines stay with their match.
-    fn fold(&self, lines: &mut Vec<Line>, place: usize) -> Vec<Line> {
-        if place >= lines.len() {
+    /// Splits off the lines after the first `shown` lines. Context lines stay with their match.
+    fn fold(&self, lines: &mut Vec<Line>, shown: usize) -> Vec<Line> {
+        if shown >= lines.len() {
             return Vec::new();
         }
-        let end = self.end_within(lines, place);
+        let end = self.end_within(lines, shown);
         let is_context = !self.is_passage && !lines[end..].iter().any(|line| line.is_match);
         if end > 0 && is_context { Vec::new() } else { lines.split_off(end) }
     }

@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn remotes_lead_to_pages() {
+    fn remote_urls_become_web_urls() {
         let of = |remote: &str| {
             let url = web_url(remote)?;
             Some(link(Kind::of_host(url.host_str()?)?, &url, "c0", b"a b/#.rs")?.link)

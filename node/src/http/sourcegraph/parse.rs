@@ -164,18 +164,18 @@ impl Reader {
             query = all_of(vec![Query::Filter("rev:HEAD".to_owned()), query]);
         }
         // A query with only repository qualifiers searches for repositories.
-        let says_what =
+        let sets_result_type =
             |option: &String| option.starts_with("type:") || option.starts_with("select:");
-        if !self.is_about_documents && !self.options.iter().any(says_what) {
+        if !self.is_about_documents && !self.options.iter().any(sets_result_type) {
             self.options.push("type:repo".to_owned());
         }
         Search { query, options: self.options, count: self.count }
     }
 
     fn alternatives(&mut self) -> Result<Query, String> {
-        let mut parts = vec![self.together()?];
+        let mut parts = vec![self.conjunction()?];
         while self.tokens.next_if_eq(&Token::Or).is_some() {
-            parts.push(self.together()?);
+            parts.push(self.conjunction()?);
         }
         if parts.len() > 1 && parts.contains(&Query::All) {
             return Err(
@@ -186,7 +186,7 @@ impl Reader {
         Ok(any_of(parts.into_iter()))
     }
 
-    fn together(&mut self) -> Result<Query, String> {
+    fn conjunction(&mut self) -> Result<Query, String> {
         let (mut parts, mut run) = (Vec::new(), Run::default());
         loop {
             match self.tokens.peek() {

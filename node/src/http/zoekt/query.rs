@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn what_zoekt_refuses_is_refused() {
+    fn queries_invalid_in_zoekt_are_refused() {
         for wrong in [
             "--",
             "\"abc",
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn repositories_are_found_from_the_inside() {
+    fn nested_repository_terms_resolve_innermost_first() {
         let mut query = parse("(type:repo a (type:repo b c)) -d").unwrap();
         let inner = query.find_repositories().unwrap();
         assert_eq!(inner.written(), r#"("b" "c")"#);
