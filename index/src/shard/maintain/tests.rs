@@ -1,4 +1,4 @@
-//! Tests for extracting symbols again and for merging small segments.
+//! Tests for extracting symbols again, merging small segments, and choosing the repositories that share contents.
 
 #![allow(clippy::unwrap_used)]
 
@@ -144,4 +144,20 @@ fn segments_that_do_not_fit_into_one_are_not_merged() {
     }
     assert_eq!(shard.maintain(&|| false).unwrap(), Maintenance::Idle);
     assert_eq!(shard.stats().segments, 4);
+}
+
+#[test]
+fn cached_groups_follow_the_snapshot_and_the_sharing_setting() {
+    let folder = tempfile::tempdir().unwrap();
+    let options = ShardOptions { nice: 0, ..ShardOptions::default() };
+    let set = ShardSet::open(folder.path(), 1, options).unwrap();
+    let shard = &set.shards()[0];
+    let id = repository(1).id;
+    let may_share = |sharing| shard.groups.get(sharing, &shard.snapshot()).contains_key(&id);
+    add(&set, 1);
+    assert!(may_share(Sharing::Public));
+    shard.set_repository(RepositoryInfo { public: false, ..repository(1) }).unwrap();
+    assert!(!may_share(Sharing::Public), "the repository has become private");
+    assert!(may_share(Sharing::All));
+    assert!(!may_share(Sharing::Public));
 }
