@@ -14,6 +14,7 @@ use aeterna_index::{
     ReadError, RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange, ShardOptions,
     ShardSet,
 };
+use aeterna_testkit::Random;
 use uuid::Uuid;
 
 const REPOSITORIES: usize = 2_000;
@@ -29,10 +30,9 @@ struct Texts;
 
 fn text(number: u64) -> Vec<u8> {
     let mut text = String::new();
-    let mut seed = number;
+    let mut random = Random::new(number);
     for _ in 0..LINES {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        let _ = writeln!(text, "let value_{} = {};", (seed >> 33) % 1_000, (seed >> 50) % 100);
+        let _ = writeln!(text, "let value_{} = {};", random.below(1_000), random.below(100));
     }
     text.into_bytes()
 }
