@@ -21,7 +21,7 @@ use crate::segment::tables::flag;
 pub(crate) const LATEST: u32 = 4_000_000_000;
 const TIME_DIGITS: usize = 6;
 const KEY_BYTES: usize = TIME_DIGITS + 8;
-/// Keys are written in base 64, with consecutive ASCII characters from this one as digits. All sort after `/`.
+/// Keys are written in base 64, whose digits are the 64 ASCII characters starting at this one. All sort after `/`.
 const ZERO: u8 = b'0';
 const PERSON_BYTES: usize = 512;
 /// The content id of a change starts with this many bytes of its commit's id. The rest is a hash of path and content.

@@ -1,4 +1,4 @@
-//! Errors of the index.
+//! Reasons why opening, updating or reading an index fails.
 
 use std::io;
 use std::path::PathBuf;

@@ -29,7 +29,7 @@ pub(crate) fn written_row(bytes: [u8; 4]) -> Option<usize> {
 #[inline]
 pub(crate) fn upper_case_bits(bytes: [u8; 4]) -> u32 {
     let number = u32::from_le_bytes(bytes);
-    // The sum sets the high bit of each byte from `first` on.
+    // The addition sets the high bit of each byte that is at least `first`.
     let from = |first: u8| (number & !HIGH_BITS) + u32::from_le_bytes([0x80 - first; 4]);
     from(b'A') & !from(b'Z' + 1) & !number & HIGH_BITS
 }

@@ -22,14 +22,14 @@ pub fn unit(dictionary: &[u8], text: &[u8], hostile: &[u8]) {
     let mut compressor = Compressor::new(dictionary).expect("there is memory");
     let stored = compressor.compress(text).expect("a text can be compressed").to_vec();
     let mut unit = Vec::new();
-    // The dictionary's hash identifies its owner.
+    // `decompress` caches the dictionary under this key, so different dictionaries need different keys.
     let owner = xxhash_rust::xxh3::xxh3_64(dictionary);
     assert!(decompress(&stored, text.len(), owner, dictionary, &mut unit));
     assert_eq!(unit, text);
     decompress(hostile, text.len(), owner, dictionary, &mut unit);
 }
 
-/// Checks that lists of arbitrary bytes are read or refused.
+/// Checks that reading arbitrary bytes as posting lists does not panic.
 ///
 /// # Panics
 /// If the file cannot be written.

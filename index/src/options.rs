@@ -77,7 +77,6 @@ pub fn yield_to_searches(nice: i32) {
     let _ = nice;
 }
 
-/// Calls [`release_memory`] if at least [`MUCH_CONTENT`] bytes were indexed.
 pub(crate) fn release_memory_of(content: u64) {
     if content >= MUCH_CONTENT {
         release_memory();

@@ -142,7 +142,7 @@ impl Gram {
         self.0
     }
 
-    /// The three slots.
+    /// The three slots, in the order of the text.
     #[must_use]
     pub const fn slots(self) -> [u8; 3] {
         let mask = (1 << BYTE_BITS) - 1;

@@ -24,7 +24,8 @@ pub fn write_string(into: &mut Vec<u8>, name: &str, text: &str) {
 /// Returns the number of bytes before the first that must be escaped.
 fn plain_bytes(word: [u8; 8]) -> usize {
     let each = |byte: u8| u64::from_le_bytes([byte; 8]);
-    // Sets the high bit of the first byte below `limit`. Borrows can only set those of later bytes.
+    // Sets the high bit of the first byte that is less than `limit`. A borrow may also set that of later bytes, which
+    // does not matter, as only the first is used.
     let below = |word: u64, limit: u8| word.wrapping_sub(each(limit)) & !word & each(0x80);
     let word = u64::from_le_bytes(word);
     let escaped = below(word, b' ') | below(word ^ each(b'"'), 1) | below(word ^ each(b'\\'), 1);

@@ -31,13 +31,13 @@ pub struct Attributes {
 /// Attributes of one path; `None` if not specified.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PathAttributes {
-    /// Value of `linguist-language`.
+    /// The language that overrides detection, by `linguist-language`.
     pub language: Option<Language>,
-    /// Value of `linguist-vendored`.
+    /// Whether the file is third-party code, by `linguist-vendored`.
     pub vendored: Option<bool>,
-    /// Value of `linguist-generated`.
+    /// Whether a program wrote the file, by `linguist-generated`.
     pub generated: Option<bool>,
-    /// Value of `linguist-documentation`.
+    /// Whether the file is documentation, by `linguist-documentation`.
     pub documentation: Option<bool>,
     /// Value of `working-tree-encoding`, or else of `encoding`, which git's own viewers use. It applies only to files
     /// that are not in UTF-8, since git converts files when they are added.

@@ -138,7 +138,7 @@ impl Info {
         Self { grams: GramExpr::Nothing, ..Self::anything() }
     }
 
-    /// Concatenates two subexpressions.
+    /// Returns the properties of `self` followed by `next`. Exact strings are multiplied out while the set stays small.
     pub fn then(self, next: Self) -> Self {
         if let (Some(first), Some(second)) = (&self.exact, &next.exact)
             && let Some(both) = first.product(second)

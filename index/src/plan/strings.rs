@@ -1,4 +1,4 @@
-//! Small sets of folded strings.
+//! Sets of folded strings whose size is bounded, so that planning a pattern takes bounded time and memory.
 
 use std::collections::BTreeSet;
 

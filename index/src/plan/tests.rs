@@ -1,4 +1,4 @@
-//! Tests of plans, with random patterns and texts.
+//! Tests that a plan has the expected grams, and never excludes a text that its pattern matches.
 
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 

@@ -1,4 +1,4 @@
-//! Errors and alerts about queries.
+//! Errors, which prevent a search, and alerts, which only explain how a query was read.
 
 use std::fmt;
 use std::ops::Range;

@@ -236,7 +236,6 @@ impl Interpreter<'_> {
         self.alert(Alert { code, message, position: position.clone(), rewrite });
     }
 
-    /// Returns the query with `position` replaced.
     pub fn replaced(&self, position: &Range<usize>, replacement: &str) -> String {
         let before = &self.input[..position.start];
         let after = &self.input[position.end..];

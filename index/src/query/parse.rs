@@ -1,4 +1,4 @@
-//! Parses text to a [`Query`].
+//! Runs the lexer, the grouping and the interpreter to turn text into a [`Query`].
 
 use super::about::{About, KindQualifiers};
 use super::alternatives;
@@ -61,7 +61,7 @@ pub fn about(input: &str, options: &ParseOptions<'_>) -> About {
     }
 }
 
-/// Like [`parse`], but does not check and complete the suggested rewrites, which would parse again.
+/// Like [`parse`], but leaves the suggested rewrites unchecked, since checking them would parse again.
 pub(super) fn parse_once(input: &str, options: &ParseOptions<'_>) -> Result<Query, QueryError> {
     if input.len() > options.max_length {
         return Err(QueryError::new(
@@ -207,7 +207,7 @@ fn phrase(input: &str) -> Vec<Token> {
             && let Ok(own) = tokens(word, PatternType::Literal)
         {
             found.extend(own.into_iter().map(|token| shifted(token, start)));
-            // Of the white space around a removed qualifier, the phrase keeps only the part after it.
+            // The white space before a removed qualifier is dropped; the white space after it is kept.
             gap = start + word.len();
             continue;
         }

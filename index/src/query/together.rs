@@ -1,5 +1,5 @@
-//! Offers two interpretations of consecutive words, as a phrase and as separate terms. Users who type `return nil,
-//! ErrGone` usually look for that line.
+//! Offers two interpretations of consecutive words: as a phrase, and as separate terms. Users who type a line of code,
+//! such as `return nil, ErrGone`, usually mean the phrase.
 
 use super::interpret::quote;
 use super::lex::{Form, Name, PatternType, Token};

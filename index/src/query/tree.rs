@@ -1,4 +1,4 @@
-//! The typed tree of a query.
+//! The typed tree of a query: patterns and filters combined by AND, OR and NOT.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -143,11 +143,11 @@ pub enum Visibility {
 /// Options of a query, which do not affect the documents that match.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueryOptions {
-    /// Set by `type:`.
+    /// The kind of results, set by `type:`.
     pub result_type: ResultType,
-    /// Set by `select:`.
+    /// The unit to which results are reduced, set by `select:`.
     pub select: Option<Select>,
-    /// Set by `count:`.
+    /// The number of results, set by `count:`.
     pub count: Option<Count>,
     /// Maximum duration of the search.
     pub timeout: Option<Duration>,

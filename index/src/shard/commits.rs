@@ -97,11 +97,11 @@ pub struct CommitUpdate {
     pub tips: BTreeMap<RevisionName, (String, Option<u32>)>,
     /// The commits that the revisions reach. Those that are neither indexed nor in `commits` count as unread.
     pub graph: Vec<CommitNode>,
-    /// Whether the revisions also keep the commits that they had.
+    /// Whether each revision keeps its indexed commits in addition to those in `graph`.
     pub keep: bool,
     /// Commits of the graph that are not indexed yet.
     pub commits: Vec<NewCommit>,
-    /// The limit on commits.
+    /// Maximum number of commits that applied when the graph was listed.
     pub limit: u64,
     /// Where the graph ends, if older commits exist.
     pub cut: Option<HistoryCut>,
@@ -277,7 +277,7 @@ impl Shard {
         for id in stored.infos.keys().filter(|id| !code.infos.contains_key(id)) {
             self.remove_commits(*id)?;
         }
-        // Only the index of the code learns that a repository has become private.
+        // The groups come from the code index, as only its metadata shows that a repository has become private.
         commits.shard.maintain_groups(&self.groups.get(sharing, &code), cancelled)
     }
 

@@ -62,7 +62,7 @@ impl Shard {
         snapshot.manifest.repositories.values().map(|state| state.info.clone()).collect()
     }
 
-    /// The metadata of an indexed repository.
+    /// The metadata of a repository; `None` if it is not indexed.
     pub fn repository(&self, id: RepositoryId) -> Option<RepositoryInfo> {
         self.snapshot().manifest.repositories.get(&id).map(|state| state.info.clone())
     }

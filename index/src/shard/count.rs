@@ -57,7 +57,7 @@ fn read(folder: &Path) -> Result<CountFile, IndexError> {
     }
 }
 
-/// The number with a checksum. A damaged number would lead to the wrong shards.
+/// Formats the number with a checksum, since a damaged number would assign repositories to the wrong shards.
 fn text_of(count: u32) -> String {
     format!("{count} {:016x}\n", xxh3_64(&count.to_le_bytes()))
 }

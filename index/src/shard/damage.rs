@@ -163,7 +163,8 @@ pub(super) fn without_manifest(
     tracing::error!(%error, "a damaged manifest was set aside; its shard starts empty");
     let lost = repositories_of_files(folder)?;
     quarantine(folder, MANIFEST)?;
-    // The time is higher than all numbers of the old manifest, which cursors and copies may still use.
+    // The current time exceeds every number in the old manifest, so numbers that cursors and copies still use are not
+    // reused.
     let number = now_ms();
     let manifest =
         Manifest { generation: number, next_id: number, lost: lost.clone(), ..Manifest::default() };

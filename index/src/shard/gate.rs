@@ -16,7 +16,7 @@ pub(super) struct Gate {
     left: Condvar,
 }
 
-/// The right to write, which ends on drop.
+/// Guard that keeps the shard from closing until it is dropped.
 pub(super) struct Writing<'a>(&'a Gate);
 
 impl Gate {

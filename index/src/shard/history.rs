@@ -138,7 +138,7 @@ impl History {
         self.changes.is_empty()
     }
 
-    /// All authors.
+    /// Names and addresses of the authors, indexed by [`Changed::author`].
     pub fn authors(&self) -> &[String] {
         &self.authors
     }

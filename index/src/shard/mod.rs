@@ -181,7 +181,7 @@ impl Shard {
         }
     }
 
-    /// The current state.
+    /// The current state, which later commits do not change.
     pub fn snapshot(&self) -> Arc<Snapshot> {
         Arc::clone(&self.current.read())
     }

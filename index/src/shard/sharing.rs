@@ -42,7 +42,8 @@ impl Sharing {
     }
 }
 
-/// The groups of the latest snapshot. Maintenance visits idle shards at every step of a busy shard.
+/// Caches the groups of the latest snapshot. Without it, each maintenance step of a busy shard would recompute the
+/// groups of every idle shard.
 #[derive(Default)]
 pub(super) struct GroupsCache(Mutex<(Weak<Snapshot>, Sharing, Arc<Groups>)>);
 

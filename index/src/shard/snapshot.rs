@@ -207,7 +207,6 @@ impl Loaded {
         self.symbols.as_ref().is_some_and(|file| file.is_outdated())
     }
 
-    /// Returns the symbols, unless they are outdated.
     pub(crate) fn lasting_symbols(&self) -> Option<&Arc<SymbolFile>> {
         self.symbols.as_ref().filter(|file| !file.is_outdated())
     }

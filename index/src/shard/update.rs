@@ -25,7 +25,7 @@ const APPLY_TRIES: u32 = 5;
 /// Counts of an applied update.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Applied {
-    /// Documents that were added.
+    /// Number of documents in the new segments. Documents that an existing segment already has do not count.
     pub documents_added: u64,
     /// Documents that a revision no longer holds.
     pub documents_removed: u64,

@@ -1,4 +1,4 @@
-//! Tests that an index recovers if the process dies at a fail point, at any of the script's passes.
+//! Tests that an index recovers if the process dies at a fail point, whichever time the script reaches it.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -14,7 +14,7 @@ use crate::support::{Memory, all, files_of, info, many_files, replace, settle};
 
 /// Variable with the folder for the child process. Without it, the child's test does nothing.
 const FOLDER: &str = "AETERNA_CRASH_FOLDER";
-/// Variables with the fail point, and with the pass at which the process dies.
+/// Environment variables that name the fail point, and the visit to it (the pass) at which the process dies.
 const POINT: &str = "AETERNA_CRASH_POINT";
 const PASS: &str = "AETERNA_CRASH_PASS";
 /// File in which the child records the operations that returned.
@@ -22,7 +22,7 @@ const JOURNAL: &str = "journal";
 /// Exit status of a child that completed the script.
 const FINISHED: i32 = 33;
 
-/// In a child process, prepares its death and returns its folder.
+/// In a child process, arms the fail point to abort the process, and returns the index folder.
 fn folder_of_child() -> Option<PathBuf> {
     let folder = std::env::var_os(FOLDER)?;
     let pass: u32 = std::env::var(PASS).unwrap().parse().unwrap();

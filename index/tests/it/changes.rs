@@ -1,4 +1,4 @@
-//! Tests for `author:` and `updated:`, which use the last changes of files.
+//! Tests that `author:` and `updated:` filter by the last change of each file.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -189,7 +189,7 @@ fn empty_files_and_empty_matches() {
     finds(b"\n", &[r"content:/\A\n\z/"], &["file:^the content:/./"]);
 }
 
-/// Length of a line of [`hundred_megabytes`].
+/// Bytes per line of [`hundred_megabytes`].
 const LINE: usize = 50;
 
 /// Returns 100 MB of short, distinct lines.

@@ -118,7 +118,7 @@ fn an_export_is_the_shard_as_it_was() {
     }
     assert!(again.generation > exported.generation);
 
-    // The copy can be changed on its own. Its commits are not the original's.
+    // The copy can be updated without affecting the original.
     index(&copy, &source, &repository, &[("own.rs", b"fn needle() { other(); }\n")]);
     assert_eq!(paths(&all(&copy, "other")), ["own.rs"]);
     assert_eq!(answers(&set), later);

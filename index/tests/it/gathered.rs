@@ -220,7 +220,7 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) {
     let (paged, responses) = all_pages(set, &parts, &exhaustive, random);
     assert_eq!(paged, results, "{place}, pages of {}", exhaustive.page_size);
     for response in &responses {
-        // Alerts repeat the query, which is a different one here.
+        // Alerts quote the query, which differs from that of `wanted`.
         let alerts = summarize(response).alerts;
         assert_eq!(summarize(response), Summary { alerts, ..summarize(&wanted) }, "{place}");
     }

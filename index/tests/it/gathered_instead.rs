@@ -182,7 +182,7 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) -> usize {
     let (paged, responses, more) = all_pages(set, &parts, &exhaustive, random);
     assert_eq!(paged, results, "{place}, pages of {page_size}");
     for response in &responses {
-        // Alerts repeat the query, which is a different one here.
+        // Alerts quote the query, which differs from that of the expected response.
         let alerts = summarize(response).alerts;
         assert_eq!(summarize(response), Summary { alerts, ..summarize(&wanted) }, "{place}");
     }

@@ -1,4 +1,4 @@
-//! A search whose caller pulls the results, and the windows that it verifies for them.
+//! Tests that pulling results gives the same as a whole response, and verifies few candidates beyond the page.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

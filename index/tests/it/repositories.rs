@@ -1,4 +1,4 @@
-//! Tests for repositories as results.
+//! Tests that `type:repo` finds repositories by name, description and matching documents.
 
 use aeterna_index::search::{MatchKind, Relation, SearchRequest, Visible};
 use aeterna_index::{ForgeTexts, NoProgress, RepositoryInfo, ShardSet};

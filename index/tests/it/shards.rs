@@ -1,4 +1,4 @@
-//! Tests for opening and closing single shards.
+//! Tests that closing a shard stops its writers and loses no acknowledged update.
 
 use std::collections::BTreeMap;
 use std::path::Path;

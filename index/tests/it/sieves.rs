@@ -1,4 +1,4 @@
-//! Tests that sieves exclude units with all trigrams of a pattern but no match, and no other units.
+//! Tests that sieves exclude units that have all trigrams of a pattern but no match, and never a unit with a match.
 
 use aeterna_index::search::SearchRequest;
 

@@ -23,7 +23,7 @@ pub enum Stored {
     Bytes(Vec<u8>),
     Missing,
     Corrupt,
-    /// The source fails, not only this content.
+    /// Reading this content fails the whole source, which ends the indexing.
     Failing,
 }
 
@@ -112,7 +112,7 @@ pub fn file(path: impl AsRef<[u8]>, content: ContentId) -> FileEntry {
     }
 }
 
-/// Returns so many files that an update with them is compressed quickly.
+/// Returns enough files that an update with them uses quick compression.
 pub fn many_files(source: &Memory) -> Vec<FileEntry> {
     let entry = |number: u32| {
         // These lines repeat across units but rarely within one, so a dictionary helps.

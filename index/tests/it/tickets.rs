@@ -133,7 +133,7 @@ fn a_query_of_all_kinds_is_one_of_each_that_has_its_qualifiers() {
     }
 }
 
-/// An account is only found if it and its repository are visible.
+/// An account is found only if both the account and its repository are visible.
 #[test]
 fn accounts_are_visible_one_by_one() {
     let folder = tempfile::tempdir().unwrap();

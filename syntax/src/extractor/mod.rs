@@ -74,7 +74,7 @@ impl Extractor {
         Backend::of(language).is_some()
     }
 
-    /// Whether the last file had more symbols than its limit.
+    /// Whether the last file had more symbols than [`Limits::symbols`], so that some were omitted.
     #[must_use]
     pub fn was_cut(&self) -> bool {
         self.truncated

@@ -62,8 +62,8 @@ impl ParseErrors {
     }
 }
 
-/// Adds to `found`, the grammar's symbols, those of `declared`, the patterns' symbols, that lie in ranges with errors.
-/// A grammar's symbol inside an added symbol becomes its member.
+/// Adds the symbols that patterns found (`declared`) in ranges with errors to those that the grammar found (`found`). A
+/// grammar's symbol inside an added symbol becomes its member.
 pub(super) fn add_missed(
     found: &mut SymbolList,
     errors: &ParseErrors,

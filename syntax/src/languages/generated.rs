@@ -27,7 +27,7 @@ const PATHS: &str = r"(?x)
 static BY_PATH: LazyLock<Option<Regex>> =
     LazyLock::new(|| RegexBuilder::new(PATHS).unicode(false).build().ok());
 
-/// Notes that programs write into the first comment of a file. `[@]` prevents a match in this file.
+/// Notices that generators write into the first comment of a file. `[@]` keeps this file from matching itself.
 const NOTES: &str = r"(?ix)
       \bcode\ generated\ by\ .*\bdo\ not\ edit
     | (?:^|[\s/*\#;])[@]generated\b

@@ -1,4 +1,4 @@
-//! Tests of language detection.
+//! Tests that languages are detected by name, extension, content, shebang and modeline, as in linguist.
 
 use super::*;
 

@@ -39,7 +39,7 @@ impl Space {
     /// The separate namespace of Rust fields, and of PHP variables and properties.
     pub(crate) const FIELD: Self = Self(8);
     pub(crate) const MACRO: Self = Self(16);
-    /// Names after `struct` in C.
+    /// The separate namespace of C's struct, union and enum tags.
     pub(crate) const TAG: Self = Self(32);
     /// Parameters that can be passed as named arguments.
     pub(crate) const KEYWORD: Self = Self(64);
@@ -83,7 +83,7 @@ pub(crate) enum Expr {
     },
     /// The name in a definition.
     Defined(BindingId),
-    /// A word outside of any recognized syntax. It is matched by name only.
+    /// A word outside any recognized syntax. It is matched by name only.
     Guess(ExprId),
     /// The first expression if it resolves, and otherwise the second.
     Or(ExprId, ExprId),
@@ -209,7 +209,7 @@ pub(crate) struct Occurrence {
     pub(crate) expr: ExprId,
 }
 
-/// The scopes, bindings and names of a file. It depends only on the language and the content.
+/// The scopes, bindings and names of a file. They depend only on the language and the content, not on the path.
 pub struct ParsedFile {
     pub(crate) rules: &'static Rules,
     pub(crate) names: Vec<Arc<str>>,

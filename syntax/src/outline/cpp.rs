@@ -221,7 +221,7 @@ impl Pass<'_> {
             (TemplateHead::Parameters { .. }, Lexed::Byte(b'(', at)) => {
                 self.lexer.skip_group(at, b'(', b')');
             }
-            // The parameters are never closed, or it is an explicit instantiation.
+            // Either the parameters are never closed, or this is an explicit instantiation.
             (TemplateHead::Parameters { .. }, Lexed::Byte(b'{' | b'}' | b';', _))
             | (TemplateHead::Word, _) => {
                 self.header = TemplateHead::None;

@@ -44,7 +44,7 @@ const MAX_UNCLOSED: u32 = 16;
 pub(super) struct Lexer<'a> {
     content: &'a [u8],
     at: usize,
-    /// The line only has blanks and comments so far, so a `#` starts a preprocessor line.
+    /// Whether the line has only blanks and comments so far, so that a `#` starts a preprocessor line.
     line_start: bool,
     conditionals: Vec<Conditional>,
     macros: Vec<Symbol>,
@@ -52,7 +52,7 @@ pub(super) struct Lexer<'a> {
     /// The raw string literals, including their prefixes.
     raw_strings: Vec<Span>,
     unclosed: u32,
-    /// Braces could not be counted, so a body ends with a brace at the start of a line.
+    /// Whether counting braces has failed, so that a body ends with a brace at the start of a line.
     by_column: bool,
     is_cpp: bool,
 }

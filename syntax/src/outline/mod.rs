@@ -24,7 +24,7 @@ use output::Output;
 
 use crate::symbols::Symbol;
 
-/// An outline, and the macros that were found on the way.
+/// An outline, and the macros that were found while building it.
 pub(crate) struct Outline {
     output: Output,
     macros: Vec<Symbol>,

@@ -1,4 +1,4 @@
-//! Tests for the outline of C.
+//! Tests that the outline of C keeps definitions and omits everything else.
 
 use super::Outline;
 

@@ -225,7 +225,6 @@ pub(super) fn starts_declaration(word: &[u8]) -> bool {
     DECLARATION_STARTS.contains(&word) || is_type(word)
 }
 
-/// Whether `word` is `class`, `struct`, `union` or `enum`.
 pub(super) fn is_cpp_aggregate(word: &[u8]) -> bool {
     word == b"class" || is_aggregate(word)
 }

@@ -317,7 +317,7 @@ struct Collector<'a> {
 /// A symbol to which later lines may belong.
 #[derive(Clone, Copy)]
 struct Scope {
-    /// Nesting level: twice the column for a section, which also contains equally indented lines, and one more
+    /// Nesting level: `2 * column` for a section, which also contains equally indented lines, and `2 * column + 1`
     /// otherwise.
     level: usize,
     symbol: u32,

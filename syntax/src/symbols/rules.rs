@@ -16,7 +16,7 @@ pub(crate) enum Children {
     Skip,
 }
 
-/// A rule that a table cannot express.
+/// A function for nodes that the fixed actions cannot handle.
 pub(crate) type Handler = for<'t> fn(&mut Visitor<'_>, Node<'t>) -> Children;
 
 #[derive(Clone, Copy)]

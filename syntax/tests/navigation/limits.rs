@@ -1,4 +1,4 @@
-//! Limits, odd input, and the parts of the interface that the cases do not reach.
+//! Tests of the resolver's limits, of malformed input, and of the parts of its interface that `cases/` does not cover.
 
 use std::time::Duration;
 

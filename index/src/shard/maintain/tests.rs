@@ -100,7 +100,7 @@ fn symbols_of_an_older_version_are_read_again() {
     assert_eq!(shard.maintain(&|| false).unwrap(), Maintenance::Symbols);
     assert_eq!(found(&set), (1, true, 0));
     assert_eq!(shard.maintain(&|| false).unwrap(), Maintenance::Idle);
-    // A merge does not reuse them either.
+    // A merge does not reuse outdated symbols either.
     forget_symbols(shard);
     add(&set, 2);
     settle();

@@ -60,7 +60,6 @@ pub enum Flag {
     Yaml,
 }
 
-/// Text between two delimiters.
 #[derive(Clone)]
 pub struct Span {
     pub open: Vec<u8>,

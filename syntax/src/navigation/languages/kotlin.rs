@@ -1,4 +1,4 @@
-//! Kotlin. It shares packages with Java.
+//! Reads the scopes, bindings and expressions of Kotlin, which shares packages with Java.
 
 use tree_sitter::Node;
 

@@ -181,7 +181,7 @@ impl Resolver<'_> {
         }
     }
 
-    /// Filters `places` by the query, if any of them fits it, and sorts them with the nearest first.
+    /// Sorts `places`, the nearest first. If any of them fits the query, those that do not are dropped.
     pub(crate) fn among(&self, mut places: Vec<Place>, query: Query<'_>) -> Meaning {
         if places.iter().any(|&place| self.accepts(place, query)) {
             places.retain(|&place| self.accepts(place, query));
@@ -549,8 +549,8 @@ impl Resolver<'_> {
             meaning = self.or_else(meaning, query, |it| {
                 let (mut ids, mut files) = (it.find(from, wanted).to_vec(), Vec::new());
                 prefer_included_folders(it.id(from), &parsed.includes, &mut ids);
-                // With many global definitions, the nearest one is only likely. Reading more files would not make it
-                // sure.
+                // With many global definitions, the nearest one is only `Likely`, and reading more files would not make
+                // it `Sure`.
                 let is_ambiguous = namespace.is_empty() && ids.len() > FILES_AT_ONCE;
                 for chunk in ids.chunks(if is_ambiguous { 1 } else { FILES_AT_ONCE }) {
                     files.extend(it.load_all(chunk));

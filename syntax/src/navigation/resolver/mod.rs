@@ -106,7 +106,7 @@ pub struct Reference {
 /// Resolves the names of one request, and caches its files, searches and types.
 pub struct Resolver<'a> {
     files: &'a dyn Files,
-    /// The numbers of files and searches that are still allowed.
+    /// The remaining allowance of files and searches.
     limits: Limits,
     started: Instant,
     was_cut: bool,

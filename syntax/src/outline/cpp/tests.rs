@@ -1,4 +1,4 @@
-//! Tests for blanking C++.
+//! Tests that blanking removes what the C++ grammar cannot parse, and keeps definitions in place.
 
 use super::blank;
 

@@ -1,4 +1,4 @@
-//! Rust: items and expressions.
+//! Reads the items and expressions of Rust. Macros, modules and patterns have files of their own.
 
 mod macros;
 mod modules;
@@ -26,7 +26,7 @@ pub(super) static RULES: Rules = Rules {
     import: modules::import,
     package_member: |_, _, _, _| Meaning::Unknown,
     global: modules::global,
-    // Any other member comes from derives and from traits of other crates.
+    // Any other member is assumed to come from a derive or from a trait of another crate.
     inherited: Some(|resolver, this, query| match resolver.implemented(this, query, "Target") {
         Meaning::Absent => Meaning::External,
         meaning => meaning,
