@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn members_are_skipped_and_taken_out() {
+    fn members_are_skipped_and_removed() {
         let mut set = Bits::none(200);
         let members = [0, 5, 63, 64, 70, 128, 199];
         members.iter().for_each(|member| set.insert(*member));
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_of_the_members_is_looked_at_and_kept() {
+    fn a_range_is_tested_and_intersected() {
         let set = |members: &[u32]| {
             let mut set = Bits::none(300);
             members.iter().for_each(|member| set.insert(*member));

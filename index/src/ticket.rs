@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_has_all_that_is_known() {
+    fn a_path_encodes_all_attributes() {
         let ticket = Ticket {
             kind: TicketKind::PullRequest,
             number: Some(1007),

@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn as_git_matches() {
+    fn patterns_match_as_in_git() {
         for (pattern, path, expected) in [
             ("*.c", "a/b/x.c", true),
             ("*.c", "x.cc", false),

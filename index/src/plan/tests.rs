@@ -77,7 +77,7 @@ fn assert_expression(source: &str, expected: &str) {
 }
 
 #[test]
-fn what_no_gram_can_narrow() {
+fn some_patterns_require_no_grams() {
     for source in [
         "",
         "if",
@@ -101,7 +101,7 @@ fn what_no_gram_can_narrow() {
 }
 
 #[test]
-fn literals_are_all_of_their_grams() {
+fn a_literal_requires_all_of_its_grams() {
     assert_expression("mutex", r#""mut" AND "ute" AND "tex""#);
     assert_expression("MUTEX", r#""mut" AND "ute" AND "tex""#);
     assert_expression(r"\bfoo\b", r#""foo""#);
@@ -121,7 +121,7 @@ fn literals_are_all_of_their_grams() {
 }
 
 #[test]
-fn alternatives_share_what_they_have_in_common() {
+fn common_grams_of_alternatives_are_factored_out() {
     assert_expression("foo|foobar", r#""foo""#);
     assert_expression("(abc|xbc)d?", r#""abc" OR "xbc""#);
     assert_expression(
@@ -144,7 +144,7 @@ fn alternatives_share_what_they_have_in_common() {
 }
 
 #[test]
-fn small_classes_and_repetitions_are_written_out() {
+fn small_classes_and_repetitions_are_expanded() {
     assert_expression("ab{2,3}c", r#""abb" AND "bbc""#);
     assert_expression("(abc){2,}", r#""abc" AND "bca" AND "cab""#);
     assert_expression(
@@ -165,7 +165,7 @@ fn small_classes_and_repetitions_are_written_out() {
 }
 
 #[test]
-fn large_classes_still_begin_and_end_in_few_ways() {
+fn large_classes_have_few_first_and_last_bytes() {
     let text = plan_regex(r"v\d_init").expr.to_string();
     assert!(text.contains(r#""7_i""#), "{text}");
     let grams = grams_of("v٧_init".as_bytes());

@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn dates_name_all_of_their_seconds() {
+    fn a_date_spans_its_whole_period() {
         assert_eq!(range("2026-11-21"), Some((Some(NOW), Some(NOW + DAY))));
         assert_eq!(range("1970"), Some((Some(0), Some(365 * DAY))));
         assert_eq!(range("2024-02"), Some((Some(1_706_745_600), Some(1_706_745_600 + 29 * DAY))));
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn months_are_those_that_a_range_takes() {
+    fn formatted_months_parse_as_ranges() {
         assert_eq!(
             (month(0), month(-1), month(NOW)),
             ("1970-01".to_owned(), "1969-12".to_owned(), "2026-11".to_owned(),)
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_date_is_refused() {
+    fn invalid_dates_are_refused() {
         for text in [
             "",
             "yesterday",

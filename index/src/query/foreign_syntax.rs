@@ -243,7 +243,7 @@ mod tests {
     use crate::search::Linguist;
 
     #[test]
-    fn habits_of_other_tools_are_understood() {
+    fn syntax_of_other_tools_is_translated() {
         for (typed, expected) in [
             ("a || b", "a OR b"),
             ("a && b", "a AND b"),
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_understood_is_tried_in_several_ways() {
+    fn ambiguous_queries_have_several_interpretations() {
         for (typed, expected) in [
             ("foo( lang:rust", &["\"foo(\" lang:rust", "foo lang:rust"][..]),
             ("(foo bar lang:go", &["\"(foo bar\" lang:go", "foo bar lang:go"]),

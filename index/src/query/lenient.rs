@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_brace_that_repeats_nothing_is_a_brace() {
+    fn a_brace_outside_a_repetition_is_literal() {
         for (source, escaped) in [
             (r"if \(\w+\) {", r"if \(\w+\) \{"),
             (r"\\u{[0-9A-F]+}", r"\\u\{[0-9A-F]+}"),

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_class_leaves_the_line_end_to_the_line_feed() {
+    fn a_class_before_a_line_feed_excludes_the_carriage_return() {
         for (source, text, wanted) in [
             (r"[^x]\n", "ax\r\n", None),
             (r"[^x]\n", "a\n", Some((0, 2))),

@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_come_back_by_path_and_content() {
+    fn changes_are_found_by_path_and_content() {
         let folder = tempfile::tempdir().unwrap();
         let entry = HistoryEntry {
             number: 7,
@@ -428,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn authors_of_before_encodings_are_read_again() {
+    fn undecoded_authors_of_earlier_versions_are_read_again() {
         let folder = tempfile::tempdir().unwrap();
         let old = r#"{"number":7,"commits":{},"complete":true}"#;
         for (author, broken) in [("J\u{fffd}rgen <j@x>", true), ("Jürgen <j@x>", false)] {

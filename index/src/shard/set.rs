@@ -322,7 +322,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lock_is_gone_though_a_child_that_was_forked_still_has_the_file() {
+    fn a_lock_is_released_while_a_forked_child_has_the_file() {
         let folder = tempfile::tempdir().unwrap();
         let lock = FolderLock::take(folder.path()).unwrap();
         let refused = FolderLock::take(folder.path()).map(drop);
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_that_the_child_of_a_killed_process_has_is_waited_for() {
+    fn locking_waits_for_the_child_of_a_killed_process() {
         let folder = tempfile::tempdir().unwrap();
         let of_child = File::create(folder.path().join(LOCK_FILE)).unwrap();
         of_child.try_lock().unwrap();

@@ -74,6 +74,6 @@ fn files_that_an_earlier_version_left_out_are_read_again() {
 }
 
 #[test]
-fn so_they_are_once_they_were_merged() {
+fn omitted_files_are_read_again_after_a_merge() {
     check(true);
 }

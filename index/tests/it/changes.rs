@@ -103,7 +103,7 @@ fn files_are_found_by_their_last_change() {
 }
 
 #[test]
-fn merges_and_new_commits_keep_what_is_known() {
+fn merges_and_new_commits_keep_last_changes() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
     let repository = prepared(&set, &source);
@@ -129,7 +129,7 @@ fn merges_and_new_commits_keep_what_is_known() {
 }
 
 #[test]
-fn what_is_read_later_counts_at_once() {
+fn a_new_history_applies_immediately() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
     let repository = prepared(&set, &source);

@@ -45,7 +45,7 @@ fn latin_1_is_searched_as_text() {
 }
 
 #[test]
-fn what_is_in_no_encoding_is_searched_as_bytes() {
+fn undecodable_text_is_searched_as_bytes() {
     let text = b"// caf\xe9 cr\xe8me\x01\nna\xefve = 1;\n";
     finds(
         text,
@@ -265,7 +265,7 @@ fn the_time_limit_holds_within_one_long_line() {
 }
 
 #[test]
-fn what_was_found_before_a_limit_is_returned() {
+fn results_before_a_limit_are_returned() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
     let text = b"needle in the hay\n".repeat(1_000);
@@ -406,7 +406,7 @@ fn open_with_small_files(folder: &std::path::Path) -> ShardSet {
 }
 
 #[test]
-fn what_is_left_out_is_listed_with_its_reason() {
+fn omitted_files_are_listed_with_their_reasons() {
     let folder = tempfile::tempdir().unwrap();
     let source = Memory::default();
     let mut set = open_with_small_files(folder.path());
@@ -468,7 +468,7 @@ fn large_files_with_binary_names_hide_no_text() {
 }
 
 #[test]
-fn what_could_not_be_read_is_read_when_it_can_be() {
+fn omitted_contents_are_indexed_once_readable() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
     let repository = info(1, "a/b");
@@ -512,7 +512,7 @@ fn a_source_that_fails_changes_nothing() {
 }
 
 #[test]
-fn ids_of_both_lengths_live_together() {
+fn ids_of_both_lengths_coexist() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (ShardSet::open(folder.path(), 1, options()).unwrap(), Memory::default());
     let long = ContentId::from_bytes(&[7; 32]).unwrap();

@@ -125,7 +125,7 @@ fn an_export_is_the_shard_as_it_was() {
 }
 
 #[test]
-fn commits_of_one_number_are_not_taken_for_each_other() {
+fn commits_with_the_same_generation_are_distinguished() {
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let set = one_shard(&folder.path().join("index"));
     let repository = info(1, "a/b");
@@ -163,7 +163,7 @@ fn numbers_of_files_are_not_used_again_after_a_damaged_manifest() {
 }
 
 #[test]
-fn what_holds_nothing_exports_nothing() {
+fn an_empty_shard_exports_no_files() {
     let folder = tempfile::tempdir().unwrap();
     let set = one_shard(&folder.path().join("index"));
     let into = folder.path().join("deep/export");
@@ -211,7 +211,7 @@ fn an_export_that_fails_leaves_nothing() {
 }
 
 #[test]
-fn exports_are_whole_whatever_happens_meanwhile() {
+fn exports_are_consistent_during_changes() {
     const UPDATES: u32 = 40;
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let set = one_shard(&folder.path().join("index"));

@@ -235,7 +235,7 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) {
 }
 
 #[test]
-fn parts_gathered_are_the_whole() {
+fn gathered_results_equal_those_of_one_search() {
     let mut found = 0;
     for seed in 0..8 {
         let mut random = Random::new(seed);
@@ -291,7 +291,7 @@ fn pages_over_many_windows_have_each_result_once() {
 }
 
 #[test]
-fn a_part_that_is_not_asked_for_more_looks_no_further() {
+fn a_paused_part_searches_no_further() {
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let set = ShardSet::open(folder.path(), SHARDS, options()).unwrap();
     let repository = info(1, "a/repo");
@@ -456,7 +456,7 @@ fn unserved_shards_make_counts_a_lower_bound() {
 }
 
 #[test]
-fn another_answers_in_the_place_of_a_part_that_fails() {
+fn a_replacement_answers_for_a_failed_part() {
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let set = ShardSet::open(folder.path(), SHARDS, options()).unwrap();
     let parts = two_parts(&set, &source);
@@ -494,7 +494,7 @@ fn another_answers_in_the_place_of_a_part_that_fails() {
 }
 
 #[test]
-fn a_part_that_ran_out_is_not_gone_on_with() {
+fn a_part_that_reached_a_limit_is_not_continued() {
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let set = ShardSet::open(folder.path(), SHARDS, options()).unwrap();
     let parts = two_parts(&set, &source);

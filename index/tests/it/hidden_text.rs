@@ -48,7 +48,7 @@ fn describe(answer: &SearchResponse) -> String {
 }
 
 #[test]
-fn hidden_text_decides_on_nothing() {
+fn hidden_text_does_not_affect_a_response() {
     let visible: HashSet<RepositoryId> = [1, 2, 4, 5].map(repository_id).into();
     let visible = Visible::Only(Arc::new(visible));
     let answers = |hidden: &str| {

@@ -14,7 +14,7 @@ mod definitions_left_out;
 mod export;
 mod forks;
 mod gathered;
-mod gathered_instead;
+mod gathered_failover;
 mod generate;
 mod hidden_text;
 mod in_parts;

@@ -32,7 +32,7 @@ fn omitted(set: &ShardSet, repository: &RepositoryInfo) -> Vec<(Vec<u8>, OmitRea
 }
 
 #[test]
-fn an_object_that_a_repository_lacks_is_not_had_from_another() {
+fn a_missing_object_is_not_taken_from_another_repository() {
     for stored in [Stored::Missing, Stored::Corrupt] {
         for (one, other) in [(1, 2), (2, 1)] {
             let folder = tempfile::tempdir().unwrap();
@@ -57,7 +57,7 @@ fn an_object_that_a_repository_lacks_is_not_had_from_another() {
 }
 
 #[test]
-fn what_is_left_out_keeps_its_reason() {
+fn omitted_contents_keep_their_reasons() {
     let folder = tempfile::tempdir().unwrap();
     let set = open(folder.path());
     let (one, two) = (info(1, "a/lacking"), info(2, "a/binary"));
@@ -89,7 +89,7 @@ fn a_content_that_several_repositories_supplied_is_stored_once() {
 }
 
 #[test]
-fn definitions_are_read_in_the_language_of_the_own_file() {
+fn definitions_are_read_in_the_language_of_each_file() {
     let text = b"def first():\n    pass\n";
     for (python, ruby) in [(1, 2), (2, 1)] {
         let folder = tempfile::tempdir().unwrap();
@@ -231,7 +231,7 @@ fn compare(set: &ShardSet, repositories: &[Joined]) -> Vec<RepositoryId> {
 }
 
 #[test]
-fn what_earlier_merges_joined_is_taken_apart() {
+fn contents_that_earlier_merges_joined_are_separated() {
     let folder = tempfile::tempdir().unwrap();
     let mut set = open_joined(folder.path());
     let repositories = joined();
@@ -271,7 +271,7 @@ fn what_earlier_merges_joined_is_taken_apart() {
 }
 
 #[test]
-fn cursors_no_longer_lead_to_what_was_taken_apart() {
+fn cursors_expire_when_contents_are_separated() {
     let folder = tempfile::tempdir().unwrap();
     let set = open_joined(folder.path());
     let first = SearchRequest { page_size: 1, ..request("zorkmid") };
@@ -283,7 +283,7 @@ fn cursors_no_longer_lead_to_what_was_taken_apart() {
 }
 
 #[test]
-fn what_was_not_compared_is_withheld_from_those_who_may_not_see_all() {
+fn unchecked_contents_are_withheld_from_restricted_callers() {
     let folder = tempfile::tempdir().unwrap();
     let set = open_joined(folder.path());
     let seen_by = |ids: &[u128], query: &str| {

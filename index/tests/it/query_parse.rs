@@ -251,7 +251,7 @@ proptest! {
     }
 
     #[test]
-    fn what_a_literal_query_is_rewritten_to_is_a_query(input in queries()) {
+    fn the_rewrite_of_a_literal_query_is_valid(input in queries()) {
         let Ok(query) = parse(&input, &options()) else { return Ok(()) };
         let Some(alert) = query.alerts.iter().find(|alert| alert.code == AlertCode::LiteralQuery)
         else {

@@ -87,7 +87,7 @@ proptest! {
 }
 
 #[test]
-fn what_is_simplified() {
+fn examples_are_simplified() {
     let (a, b) = (word("a"), word("b"));
     let not = |node: &Node| Node::Not(Box::new(node.clone()));
     for (tree, expected) in [

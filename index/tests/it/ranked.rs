@@ -146,7 +146,7 @@ fn check_places(set: &ShardSet, first: &SearchRequest, step: usize) {
 }
 
 #[test]
-fn a_search_goes_on_after_any_result() {
+fn a_search_continues_after_any_result() {
     let folder = tempfile::tempdir().unwrap();
     let set = prepared(folder.path());
     for share in [1, 16] {
@@ -159,7 +159,7 @@ fn a_search_goes_on_after_any_result() {
 }
 
 #[test]
-fn many_that_search_together_look_at_less_each() {
+fn shared_searches_verify_fewer_candidates_each() {
     let folder = tempfile::tempdir().unwrap();
     let set = prepared(folder.path());
     let looked_at = |share: u32| {
@@ -173,7 +173,7 @@ fn many_that_search_together_look_at_less_each() {
 }
 
 #[test]
-fn a_cursor_keeps_to_its_share() {
+fn a_cursor_keeps_its_share() {
     let folder = tempfile::tempdir().unwrap();
     let set = prepared(folder.path());
     let first = SearchRequest { page_size: 50, share: 16, ..request("word") };
@@ -220,7 +220,7 @@ fn some_shards_are_searched() {
 }
 
 #[test]
-fn a_cursor_wants_its_shards() {
+fn a_cursor_requires_its_shards() {
     let folder = tempfile::tempdir().unwrap();
     let set = prepared(folder.path());
     let first = SearchRequest { page_size: 10, ..request("word") };
@@ -250,7 +250,7 @@ fn a_cursor_wants_its_shards() {
 }
 
 #[test]
-fn a_search_that_ran_out_is_not_gone_on_with() {
+fn a_search_that_reached_a_limit_is_not_continued() {
     let folder = tempfile::tempdir().unwrap();
     let set = prepared(folder.path());
     let mut limited = SearchRequest { page_size: 10, ..request("word") };

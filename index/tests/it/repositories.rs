@@ -111,7 +111,7 @@ fn topics_and_descriptions_find_repositories_and_change_without_their_files() {
 }
 
 #[test]
-fn names_that_may_not_be_seen_are_not_found() {
+fn hidden_repositories_are_not_found_by_name() {
     let folder = tempfile::tempdir().unwrap();
     let set = prepared(folder.path());
     let visible = Visible::Only(std::sync::Arc::new([repository_id(2)].into()));

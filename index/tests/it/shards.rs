@@ -66,7 +66,7 @@ fn a_shard_is_held_from_its_opening_to_its_closing() {
 }
 
 #[test]
-fn a_closed_shard_takes_nothing() {
+fn a_closed_shard_refuses_writes() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
     let repository = info(1, "a/b");
@@ -235,7 +235,7 @@ fn insist(set: &ShardSet, source: &Memory, update: &RepositoryUpdate) {
 }
 
 #[test]
-fn what_was_acknowledged_survives_any_closing() {
+fn acknowledged_updates_survive_closing() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source, done) = (open(folder.path()), Memory::default(), AtomicBool::new(false));
     let repositories = one_each(&set);

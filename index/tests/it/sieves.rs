@@ -15,7 +15,7 @@ fn with(number: usize, more: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_sieve_takes_out_what_has_no_match() {
+fn a_sieve_excludes_units_without_a_match() {
     let mut files: Vec<(String, Vec<u8>)> =
         (0..100).map(|number| (format!("other{number}"), with(number, ""))).collect();
     // In `cut`, a unit ends within the match. In `lines`, a unit ends at a line feed within the match.

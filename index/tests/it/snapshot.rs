@@ -115,7 +115,7 @@ fn page(
 }
 
 #[test]
-fn a_cursor_keeps_to_its_state() {
+fn a_cursor_keeps_its_snapshot() {
     let folder = tempfile::tempdir().unwrap();
     let (set, source) = (open(folder.path()), Memory::default());
     let (repository, first) = paged(&set, &source);

@@ -70,7 +70,7 @@ fn number(found: &aeterna_index::search::Match) -> u64 {
 }
 
 #[test]
-fn they_are_found_by_what_is_known_of_them() {
+fn tickets_are_found_by_their_attributes() {
     let issues = [
         ticket(1, "open", "ann", &["kind/bug"]),
         ticket(2, "closed", "Ann", &["kind/bug", "ÜI"]),
@@ -103,7 +103,7 @@ fn they_are_found_by_what_is_known_of_them() {
 }
 
 #[test]
-fn of_many_the_latest_come_first() {
+fn recent_tickets_come_first() {
     let tickets = (1..=3000).map(|number| {
         let at = START / 2 + number as i64 * DAY;
         let ticket = Ticket { updated_at: at, ..ticket(number, "open", "ann", &[]) };
@@ -118,7 +118,7 @@ fn of_many_the_latest_come_first() {
 }
 
 #[test]
-fn a_query_of_all_kinds_is_one_of_each_that_has_its_qualifiers() {
+fn type_any_expands_to_the_kinds_that_support_its_qualifiers() {
     let kinds = |query: &str| -> Vec<String> {
         let each = of_each_kind(query).ok().unwrap_or_else(|| panic!("{query}"));
         each.queries.into_iter().map(|(_, query)| query).collect()

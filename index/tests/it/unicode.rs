@@ -120,7 +120,7 @@ fn words_in_any_case() {
 }
 
 #[test]
-fn what_simple_folding_says_of_well_known_pairs() {
+fn well_known_pairs_follow_simple_folding() {
     let text = "Straße İstanbul Σίσυφος Kelvin éclair";
     let (_folder, set) = indexed(&[("f", text.as_bytes())]);
     for (query, finds) in [

@@ -199,7 +199,7 @@ fn check(set: &ShardSet, query: &str, random: &mut Random) -> usize {
 }
 
 #[test]
-fn parts_that_break_off_are_searched_by_others() {
+fn failed_parts_are_searched_by_replacements() {
     let mut broken = 0;
     for seed in 100..108 {
         let mut random = Random::new(seed);
@@ -218,7 +218,7 @@ fn parts_that_break_off_are_searched_by_others() {
 
 /// The pages span several windows, whose boundaries depend on how the search is divided among nodes.
 #[test]
-fn pages_over_many_windows_have_each_result_once_when_parts_break_off() {
+fn pages_over_many_windows_have_each_result_once_when_parts_fail() {
     let (folder, source) = (tempfile::tempdir().unwrap(), Memory::default());
     let set = ShardSet::open(folder.path(), 6, options()).unwrap();
     for number in 1..=12 {
@@ -242,7 +242,7 @@ fn pages_over_many_windows_have_each_result_once_when_parts_break_off() {
 }
 
 #[test]
-fn a_copy_of_another_commit_goes_on_and_the_answer_says_so() {
+fn a_replacement_at_another_commit_is_reported() {
     let source = Memory::default();
     let repository = info(1, "a/one");
     let of = |files: &[&str]| {
