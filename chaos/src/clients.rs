@@ -109,7 +109,6 @@ fn found(body: &Value) -> Answer {
     Answer::Found { complete, skipped, repositories: files.into_iter().map(seen).collect() }
 }
 
-/// Searches until the end of the run.
 pub(crate) fn search(testbed: &Arc<Testbed>, client: &str, mut random: Random) {
     while !testbed.is_over() {
         let node = &testbed.nodes[random.index(testbed.nodes.len())];
@@ -122,10 +121,10 @@ pub(crate) fn search(testbed: &Arc<Testbed>, client: &str, mut random: Random) {
 /// A client's progress with a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
-    /// The repository has to be added, and this is not acknowledged yet.
+    /// The add request has not been acknowledged yet.
     Adding,
     Added,
-    /// The repository has to be removed, and this is not acknowledged yet.
+    /// The remove request has not been acknowledged yet.
     Removing,
 }
 
@@ -143,7 +142,6 @@ pub(crate) struct Writer<'a> {
 pub(crate) struct WriterState {
     /// Repositories that were added and not certainly removed.
     pub(crate) remotes: Vec<Remote>,
-    /// Names of the removed repositories.
     pub(crate) gone: Vec<String>,
 }
 
@@ -159,7 +157,6 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Changes repositories until the end of the run.
     pub(crate) fn work(mut self, testbed: &Arc<Testbed>) -> Result<WriterState> {
         while !testbed.is_over() {
             let choice = self.random.below(100);
@@ -186,7 +183,6 @@ impl<'a> Writer<'a> {
         Ok(WriterState { remotes, gone: self.gone })
     }
 
-    /// Repeats a request that has not been acknowledged.
     fn retry(&mut self, testbed: &Testbed, place: usize) {
         let (remote, step) = &self.remotes[place];
         let (name, url) = (remote.name.clone(), remote.url());

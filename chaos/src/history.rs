@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 /// Microseconds since the start of the run, by a single clock.
 pub(crate) type Micros = u64;
 
-/// The time interval in which an event happened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Span {
     /// A time before the event could have any effect.
@@ -213,7 +212,6 @@ impl History {
         kept.entries.push(entry);
     }
 
-    /// Records and prints a problem.
     pub(crate) fn wrong(&self, what: impl Into<String>) {
         let what = what.into();
         println!("{} WRONG: {what}", clock(self.now()));

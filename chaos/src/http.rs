@@ -81,7 +81,6 @@ impl Reply {
     }
 }
 
-/// Escapes a text for a path or query.
 pub(crate) fn escape(text: &str) -> String {
     let mut escaped = String::new();
     for byte in text.bytes() {

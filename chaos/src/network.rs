@@ -80,8 +80,8 @@ impl Host {
         Ok(host)
     }
 
-    /// Runs a function on this host. Processes and sockets that it creates stay on the host. The thread lives as long
-    /// as the host, because the kernel may kill its child processes when it ends.
+    /// Runs a function on this host's thread. Processes and sockets that the function creates stay on the host. The
+    /// thread lives as long as the host, because the kernel may kill the thread's child processes when it ends.
     pub(crate) fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,

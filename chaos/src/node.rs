@@ -17,11 +17,9 @@ use serde_json::Value;
 use crate::http::{Reply, Request};
 use crate::network::Host;
 
-/// Time limit for a node's start.
 const START: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// Mount option for the size of a node's disk.
 const DISK: &str = "size=256m";
 
 pub(crate) struct Node {

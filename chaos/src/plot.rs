@@ -11,7 +11,6 @@ const ROW: f64 = 24.0;
 const TOP: f64 = 48.0;
 const RIGHT: f64 = 30.0;
 const TICKS: [f64; 5] = [1.0, 2.0, 5.0, 10.0, 20.0];
-/// Maximum number of intervals on the scale.
 const MAX_TICKS: f64 = 12.0;
 
 /// Returns the plot. Each kind has a row, with a dot for each fault and a line at the median.

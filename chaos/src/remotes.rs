@@ -25,10 +25,9 @@ pub(crate) struct Remote {
     /// The repository's name, of the form `chaos/<name>`.
     pub(crate) name: String,
     folder: PathBuf,
-    /// Number of the newest commit.
     newest: u32,
     pub(crate) newest_id: String,
-    /// Ids of the commits that have to be indexed: the newest one at the last acknowledgement, and all later ones.
+    /// The indexed commit must be one of these: the newest at the last acknowledged sync, or any later one.
     pub(crate) promised: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Writes the report of a run.
+//! Writes the Markdown report of a run, and prints its verdict.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -30,7 +30,6 @@ pub(crate) fn print_verdict(verdict: &Verdict) {
     );
 }
 
-/// Writes the report, with its plot in a file beside it.
 pub(crate) fn write(
     path: &Path,
     options: &Options,

@@ -38,7 +38,6 @@ const INHERITED_VARIABLES: [&str; 8] = [
     "AWS_SECRET_ACCESS_KEY",
 ];
 
-/// Returns the rules for a number of holders of each shard.
 pub(crate) fn rules(replicas: u32) -> Rules {
     Rules { staleness: if replicas > 1 { STALENESS_OF_COPIES } else { 0 } }
 }
@@ -67,7 +66,6 @@ pub(crate) fn run(options: &Options) -> Result<bool> {
         testbed.history.wrong(format!("{error:#}"));
     }
     logs(&testbed);
-    // Remove the run's copy of the binary, which is large.
     fs::remove_file(&plan.program)?;
     let entries = testbed.history.finish()?;
     let verdict = check::judge(&entries, rules(options.replicas));

@@ -36,7 +36,6 @@ pub(crate) struct Testbed {
     pub(crate) database: Server,
     pub(crate) store: Server,
     pub(crate) history: History,
-    /// Set when the clients have to stop.
     pub(crate) is_over: AtomicBool,
 }
 
@@ -59,7 +58,6 @@ impl Testbed {
         Ok(Arc::new(Self { nodes, database, store, history, is_over }))
     }
 
-    /// Starts all nodes, and waits until every shard is served.
     pub(crate) fn start(&self, within: Duration) -> Result<()> {
         for node in &self.nodes {
             node.start()?;

@@ -58,7 +58,6 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8], limit: usize) -> Result<T, Code
     }
 }
 
-/// A writer that fails when `limit` would be exceeded.
 struct BoundedWriter {
     bytes: Vec<u8>,
     limit: usize,

@@ -21,7 +21,6 @@ use crate::supervisor::{MembershipApi, PeerApi, PeerFailure};
 
 /// Maximum number of nodes that one call of [`Router::refresh`] asks for a newer map.
 const MAX_NODES_ASKED: usize = 4;
-/// Time limit for pulling the map from one node.
 const PULL_DEADLINE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,7 +75,6 @@ pub struct NoNewerMap {
     pub last: Option<PeerFailure>,
 }
 
-/// Holds the newest shard map, and routes searches by it.
 pub struct Router {
     me: NodeName,
     map: watch::Sender<Arc<ShardMap>>,
@@ -88,7 +86,6 @@ pub struct Router {
     map_checked_at: Mutex<Instant>,
 }
 
-/// A cached plan with the map and the view that it was made from.
 struct CachedPlan {
     map: Arc<ShardMap>,
     view: Arc<PeersView>,
@@ -96,7 +93,6 @@ struct CachedPlan {
 }
 
 impl Router {
-    /// Returns a router with an initial map of this many unassigned shards.
     pub fn new(
         me: NodeName,
         cluster: Uuid,

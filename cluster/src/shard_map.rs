@@ -307,7 +307,7 @@ impl ShardMap {
         if shard.owner.as_ref() != Some(&owner) {
             shard.epoch = shard.epoch.next();
             shard.owner = Some(owner);
-            // A new owner ends the move: the copy was made of the former owner's shard.
+            // A new owner cancels the move, because the next owner's copy is from the earlier epoch.
             shard.moving_to = None;
             shard.copied = false;
         }

@@ -1,4 +1,4 @@
-//! The wire contracts between nodes, those of Zoekt and SCIP, and the code that is generated from them.
+//! The protobuf contracts, with their generated code: calls between nodes, Zoekt's gRPC service and SCIP's files.
 #![allow(missing_docs, clippy::unwrap_used, clippy::expect_used)]
 
 pub use prost::Message;

@@ -26,7 +26,6 @@ use crate::shutdown::ShutdownPhase;
 use crate::store::{Bucket, Store};
 
 pub const TICK: Duration = Duration::from_millis(20);
-/// Time from a restart to the start of the process.
 const RESTART: Duration = Duration::from_millis(500);
 pub const NORMAL_NETWORK_LATENCY: Duration = Duration::from_millis(40);
 
@@ -284,7 +283,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Asks a node to stop, and starts it again some time after that.
+    /// Asks a node to stop. It is started again `down` after it has stopped.
     pub fn end(&mut self, number: usize, down: Duration) {
         let slot = &mut self.slots[number];
         if let Some(process) = cloned(&slot.process) {
@@ -332,7 +331,7 @@ impl Cluster {
         }
     }
 
-    /// Describes a reason why the cluster has not settled yet, if there is one.
+    /// Returns why the cluster has not settled yet; `None` if it has.
     pub fn unsettled(&self) -> Option<String> {
         let processes = self.running_nodes();
         if processes.len() < self.slots.len() {

@@ -23,9 +23,9 @@ pub enum Fault {
     CrashWithDisks(usize),
     /// A node stops in an orderly way, and starts again later with its disks.
     Drain(usize),
-    /// A node is stopped for some time, and then continues.
+    /// A node's process is paused for some time, as by SIGSTOP.
     Pause(usize),
-    /// A node is stopped while it indexes or uploads, for longer than the heartbeat timeout.
+    /// A node is paused while it indexes or uploads, for longer than the heartbeat timeout.
     PauseAtWork(usize),
     /// Each access to a node's disk takes up to this long.
     SlowDisk(usize, Duration),

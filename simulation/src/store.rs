@@ -1,4 +1,4 @@
-//! Simulates the object store that all nodes share.
+//! Simulates the object store that all nodes share: an in-memory store behind an unreliable link.
 
 use std::fmt;
 use std::sync::Arc;

@@ -52,7 +52,6 @@ pub(super) struct Repository {
 
 pub(super) type Model = BTreeMap<String, Repository>;
 
-/// Builds the model from a history.
 pub(super) fn gather(entries: &[Entry]) -> Model {
     let mut facts = Model::new();
     let mut numbers: HashMap<&str, u32> = HashMap::new();

@@ -142,7 +142,6 @@ impl Fault<'_> {
         self.random.index(self.testbed.nodes.len())
     }
 
-    /// Returns a node that is not in `than`.
     fn other(&mut self, than: &[usize]) -> usize {
         let left: Vec<usize> =
             (0..self.testbed.nodes.len()).filter(|place| !than.contains(place)).collect();

@@ -47,7 +47,7 @@ pub enum ConsensusError {
     Stopped(String),
     #[error("the Raft group has not {what} after {after:?}")]
     Timeout {
-        /// What did not happen in time, as a past participle that completes the error message.
+        /// Completes the message "the Raft group has not …".
         what: &'static str,
         after: Duration,
     },
@@ -61,7 +61,6 @@ pub enum ProposeError {
     /// A majority did not answer in time. The command may still be applied, so check the map before proposing it again.
     #[error("the Raft group has not decided after {after:?}: is a majority of its voters alive?")]
     Timeout { after: Duration },
-    /// A majority did not confirm this node's leadership.
     #[error("a majority of the Raft group's voters did not answer: {0}")]
     NoQuorum(String),
     #[error("the command cannot be proposed: {0}; propose it in parts")]

@@ -299,7 +299,6 @@ impl Consensus {
         self.is_stopped.store(true, Ordering::Release);
     }
 
-    /// Creates the map, if this node leads.
     async fn create(&self) -> Result<(), ProposeError> {
         let ConsensusConfig { cluster, shards, .. } = self.config;
         self.write(Request::Create { cluster, shards }).await.map(drop)
@@ -332,7 +331,6 @@ impl Drop for Consensus {
     }
 }
 
-/// Updates the status from openraft's metrics.
 struct StatusWatcher {
     raft: Raft,
     store: Store,

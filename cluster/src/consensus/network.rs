@@ -1,4 +1,4 @@
-//! Sends messages to the other members of the Raft group.
+//! Sends openraft's messages through a [`RaftTransport`], and converts its failures to openraft's errors.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -26,7 +26,6 @@ use super::types::{RaftId, RaftNode, Types};
 use super::wire::{self, BallotAnswer, Chunk, ChunkAnswer, Envelope};
 use crate::codec::{self, CodecError};
 
-/// Carries messages between members of the Raft group.
 #[async_trait]
 pub trait RaftTransport: Send + Sync + 'static {
     /// Sends a message to a member of the group and waits for the answer until the deadline. The receiver answers with
@@ -41,7 +40,6 @@ pub trait RaftTransport: Send + Sync + 'static {
     ) -> Result<Vec<u8>, TransportError>;
 }
 
-/// Creates a [`MemberConnection`] for each member that openraft sends messages to.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub transport: Arc<dyn RaftTransport>,

@@ -16,8 +16,9 @@ use crate::codec::{self, CodecError};
 impl Consensus {
     /// Answers a message that a [`RaftTransport`](super::RaftTransport) delivered.
     ///
-    /// # Errors Messages for another Raft id or cluster, unreadable messages, and [`ConsensusError::Stopped`]. A
-    /// refused message changes nothing.
+    /// # Errors
+    /// Messages for another Raft id or cluster, unreadable messages, and [`ConsensusError::Stopped`]. A refused message
+    /// changes nothing.
     pub async fn receive(
         &self,
         kind: &str,

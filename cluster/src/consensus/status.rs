@@ -33,7 +33,6 @@ pub struct Status {
     pub leader_node: Option<RaftNode>,
     /// The voters; during a change, both the old and the new ones.
     pub voters: BTreeMap<RaftId, RaftNode>,
-    /// Members without a vote.
     pub learners: BTreeMap<RaftId, RaftNode>,
     /// Whether a change of the voters is incomplete, see [`Consensus::settle`](super::Consensus::settle).
     pub changing: bool,

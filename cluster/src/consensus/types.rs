@@ -36,7 +36,6 @@ impl fmt::Display for RaftId {
     }
 }
 
-/// The name and last recorded address of a Raft member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RaftNode {
     pub name: NodeName,

@@ -115,7 +115,6 @@ impl Decoder {
     }
 }
 
-/// Returns a socket that is connected to chitchat's, with its address.
 fn connected_to(chitchat: &ChitchatSocket) -> anyhow::Result<(UdpSocket, SocketAddr)> {
     let ours = UdpSocket::bind(LOOPBACK).context("loopback has no socket for gossip")?;
     ours.set_nonblocking(true)?;

@@ -10,7 +10,7 @@ use super::seal::{ClusterKeys, SealError};
 use super::seeds::BadSeed;
 use crate::name::NodeName;
 
-/// Settings of a node's gossip. `Debug` shows no key.
+/// `Debug` does not show the keys.
 #[derive(Clone, Debug)]
 pub struct GossipConfig {
     /// The cluster's id. Packets of other clusters are refused.
@@ -49,7 +49,6 @@ pub enum GossipError {
         "{0} is not an address at which other nodes can reach this node's gossip; set `cluster.address`"
     )]
     Advertise(SocketAddr),
-    /// An interval or timeout that gossip cannot work with.
     #[error("{0}")]
     Time(&'static str),
     #[error(transparent)]

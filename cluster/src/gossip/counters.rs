@@ -1,4 +1,4 @@
-//! Counts refused and sent packets.
+//! Counts sent, received and refused packets, and limits the log messages about them.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,7 +14,6 @@ const LOG_EVERY: Duration = Duration::from_secs(60);
 
 /// How long the address of a node with a wrong clock is remembered.
 const CLOCK_MEMORY: Duration = Duration::from_secs(60);
-/// Maximum number of remembered addresses of nodes with wrong clocks.
 const CLOCKS_REMEMBERED: usize = 16;
 
 /// Packet counts since the node started.
@@ -125,7 +124,6 @@ fn add(count: &AtomicU64, more: u64) -> u64 {
     count.fetch_add(more, Ordering::Relaxed).wrapping_add(more)
 }
 
-/// Limits log messages of one kind to one per [`LOG_EVERY`].
 #[derive(Debug, Default)]
 pub(super) struct LogThrottle(Mutex<Option<Instant>>);
 

@@ -29,14 +29,11 @@ const SEEDS_WHILE_ALONE: usize = 5;
 const INTERVALS_PER_SEED: u64 = 10;
 
 type Peers = watch::Receiver<Arc<BTreeMap<NodeName, Peer>>>;
-/// The last known addresses of each seed.
 pub type SeedAddresses = BTreeMap<String, BTreeSet<SocketAddr>>;
 
-/// Resolves one seed repeatedly.
 pub struct SeedResolver {
     pub seed: Seed,
     pub resolver: Arc<dyn Resolve>,
-    /// Whether this node can send to IPv6 addresses.
     pub over_ipv6: bool,
     pub me: NodeName,
     pub peers: Peers,
@@ -111,7 +108,6 @@ pub async fn contact_seeds(
     }
 }
 
-/// Selects the seeds to contact, in turn.
 struct SeedRotation {
     tick: u64,
     last: Option<SocketAddr>,

@@ -1,4 +1,4 @@
-//! The facts that a node gossips about itself.
+//! The facts that a node gossips about itself, with their encoding as keys and values and their validation.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,6 @@ pub struct Facts {
     pub grpc: String,
     /// The Raft id of the node's disk; 0 for none.
     pub raft_id: u64,
-    /// The node's role in the Raft group.
     pub group: GroupFacts,
     /// The newest committed voters of the group that the node has heard of.
     pub voters: Option<KnownVoters>,

@@ -9,7 +9,6 @@ pub const HTTP: &str = "http";
 pub const GRPC: &str = "grpc";
 /// The Raft id of the node's disk, in decimal; `0` for none.
 pub const RAFT_ID: &str = "raft.id";
-/// The node's role in the Raft group.
 pub const RAFT_GROUP: &str = "raft.group";
 /// The newest committed voters that the node has heard of; empty if there are none.
 pub const RAFT_VOTERS: &str = "raft.voters";

@@ -61,7 +61,6 @@ impl Membership {
         Self::start_with(config, facts, Arc::new(SystemResolver::default())).await
     }
 
-    /// Like [`Self::start`], but with another resolver for names.
     pub async fn start_with(
         config: GossipConfig,
         facts: Facts,
@@ -177,7 +176,6 @@ impl Membership {
         }
     }
 
-    /// Gossips with a few peers immediately.
     fn gossip_now(&self) {
         let peers = Arc::clone(&self.peers.borrow());
         let others = peers.values().filter(|peer| peer.name != self.name && !peer.gone());
@@ -317,7 +315,6 @@ impl PeerWatcher {
         let mut published = Instant::now();
         loop {
             tokio::time::sleep(self.interval / MAX_READS_PER_INTERVAL).await;
-            // Wait for a change or for the next regular read.
             let _ =
                 tokio::time::timeout(self.interval / READS_PER_INTERVAL, self.changed.notified())
                     .await;

@@ -73,7 +73,6 @@ pub struct NodeSample {
     pub detection_timeout: Option<Duration>,
 }
 
-/// Tracks the heartbeat and the gossiped [`Facts`] of each node.
 pub struct Observer {
     me: ChitchatId,
     heartbeat_timeout: Duration,
@@ -82,7 +81,6 @@ pub struct Observer {
     clock: RunningClock,
     /// No node is suspected before its heartbeat is this old.
     min_suspicion_age: Duration,
-    /// Number of observations so far.
     observations: u64,
     known: HashMap<ChitchatId, TrackedNode>,
     superseded: Option<ChitchatId>,

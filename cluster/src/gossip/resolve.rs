@@ -8,7 +8,6 @@ use hickory_resolver::proto::rr::RData;
 use hickory_resolver::{ResolverBuilder, TokioResolver};
 use thiserror::Error;
 
-/// Time limit for one lookup.
 const DEADLINE: Duration = Duration::from_secs(5);
 /// Time limit for one server's answer, before a retry or the next server.
 const ATTEMPT: Duration = Duration::from_secs(2);

@@ -10,7 +10,6 @@ pub const MAX_GOSSIPED: usize = 8;
 /// Size limit of the text: for each shard, a number of 10 digits, three of 20, and separators.
 const MAX_BYTES: usize = MAX_GOSSIPED * 74;
 
-/// The progress of a shard that is being restored or copied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RestoreProgress {
     pub done: u64,
@@ -27,7 +26,6 @@ impl RestoreProgress {
     }
 }
 
-/// Formats the progress of the first [`MAX_GOSSIPED`] shards.
 pub(super) fn write(restores: &BTreeMap<ShardId, RestoreProgress>) -> String {
     let one = |(shard, restoring): (&ShardId, &RestoreProgress)| {
         format!("{}:{}:{}:{}", shard.0, restoring.done, restoring.total, restoring.elapsed_ms)

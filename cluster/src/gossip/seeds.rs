@@ -1,4 +1,4 @@
-//! The seeds that a node contacts to join the cluster.
+//! Parses the seeds that a node contacts to join the cluster, and resolves them to addresses.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -11,9 +11,7 @@ use super::resolve::{Resolve, ResolveError};
 
 /// Maximum length of a DNS name (RFC 1035, 2.3.4).
 const MAX_NAME: usize = 253;
-/// Maximum number of addresses of one name.
 const MAX_ADDRESSES: usize = 4_096;
-/// Maximum number of targets of a DNS service that are resolved.
 const MAX_TARGETS: usize = 64;
 /// Time after which no further targets of a DNS service are resolved.
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(10);

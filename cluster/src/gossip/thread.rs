@@ -10,7 +10,6 @@ use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::{oneshot, watch};
 
-/// A thread that runs tasks until it is stopped or dropped.
 pub struct GossipThread {
     handle: Handle,
     /// Dropped to stop the thread.

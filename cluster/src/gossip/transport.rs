@@ -19,7 +19,6 @@ use super::codec::{Decoder, Encoder};
 use super::counters::AtomicCounters;
 use super::seal::{ClusterKeys, Opener, Rejection, SealError, Sealer};
 
-/// The largest possible datagram.
 const LARGEST: usize = 65_535;
 /// Maximum number of received messages that wait for chitchat.
 const MAX_QUEUED: usize = 256;

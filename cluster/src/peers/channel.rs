@@ -25,10 +25,8 @@ const CONNECTION_WINDOW: u32 = 8 << 20;
 const WAITING_CALLS: usize = 1_024;
 /// Idle time before a ping.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
-/// Time limit for the answer to a ping.
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A connection to a node. Its calls carry the proof that this node has the cluster key.
 #[derive(Clone)]
 pub struct PeerChannel {
     channel: Channel,

@@ -21,7 +21,6 @@ use super::{
 };
 use crate::name::NodeName;
 
-/// Minimum interval between log messages about refused calls.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Error)]
@@ -110,7 +109,6 @@ impl Guard {
         Guarded { guard: Arc::clone(self), service }
     }
 
-    /// Returns how many calls were refused for this reason since the process started.
     pub fn refused(&self, reason: Refusal) -> u64 {
         self.counter(reason).load(Ordering::Relaxed)
     }

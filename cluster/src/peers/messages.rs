@@ -23,7 +23,6 @@ pub fn proposal(command: &Command) -> Result<ProposeRequest, String> {
     Ok(ProposeRequest { command: command.into() })
 }
 
-/// Decodes the answer to a proposal.
 pub fn proposed(response: ProposeResponse) -> Result<Proposed, String> {
     if response.applied {
         let outcome: Result<Outcome, _> = codec::decode(&response.outcome, MAX_OUTCOME_BYTES);

@@ -50,7 +50,7 @@ pub type WallClock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
 pub type NodeClient = GeneratedClient<PeerChannel>;
 
-/// Settings for calls to other nodes. `Debug` shows no key.
+/// `Debug` does not show the keys.
 #[derive(Clone)]
 pub struct PeersConfig {
     pub cluster: Uuid,

@@ -69,7 +69,6 @@ impl Claim<'_> {
     }
 }
 
-/// Signs calls to prove that this process has the cluster key.
 pub(super) struct Prover {
     key_id: KeyId,
     key: hmac::Key,
@@ -126,7 +125,6 @@ fn derived(key: &ClusterKey) -> Result<hmac::Key, PeersError> {
     Ok(hmac::Key::new(hmac::HMAC_SHA256, &bytes))
 }
 
-/// Replay windows of the calling processes.
 #[derive(Default)]
 struct Sessions {
     windows: HashMap<(KeyId, SessionId), ReplayWindow>,

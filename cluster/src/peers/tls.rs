@@ -1,4 +1,4 @@
-//! Mutual TLS between nodes.
+//! Mutual TLS between nodes: builds tonic's server and client settings from a node's certificates.
 
 use std::fmt;
 

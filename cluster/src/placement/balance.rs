@@ -108,7 +108,7 @@ fn smallest_sum(weights: &[u64], wanted: u64) -> Vec<usize> {
     }
     let step = wanted.div_ceil(STEPS).max(1);
     let target = usize::try_from(wanted.div_ceil(step)).unwrap_or(usize::MAX);
-    // For each sum below the target, the weight that first reached it and the sum before.
+    // For each sum below the target: the index of the weight that first reached it, and the sum without that weight.
     let mut reached: Vec<Option<(usize, usize)>> = vec![None; target];
     let mut best: Option<(usize, usize, usize)> = None;
     for (place, weight) in weights.iter().enumerate() {

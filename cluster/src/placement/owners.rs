@@ -11,7 +11,6 @@ use super::planner::Planner;
 /// Maximum number of passes over the nodes. A move in one pass can make further moves possible in the next.
 const ROUNDS: usize = 8;
 
-/// The shards of each node, by node number.
 struct ShardLists {
     owned: Vec<Vec<usize>>,
     copies: Vec<Vec<usize>>,

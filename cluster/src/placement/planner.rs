@@ -13,7 +13,7 @@ use crate::name::{NodeName, ShardId};
 pub(super) struct Planner<'a> {
     pub(super) input: &'a Input,
     pub(super) names: Vec<&'a NodeName>,
-    /// Each node's index. A hash map, because it is read for every holder of every shard.
+    /// A hash map, because a node's index is looked up for every holder of every shard.
     numbers: HashMap<&'a NodeName, usize>,
     nodes: Vec<&'a Node>,
     pub(super) shards: Vec<Holders>,
@@ -145,7 +145,6 @@ impl<'a> Planner<'a> {
         self.load[node]
     }
 
-    /// Returns the maximum weight that a node should hold.
     pub(super) fn bound(&self, node: usize) -> u64 {
         percent(self.share[node], OVERLOAD_PERCENT)
     }
@@ -156,12 +155,11 @@ impl<'a> Planner<'a> {
         self.owned[node].checked_sub(most).filter(|excess| *excess > 0)
     }
 
-    /// Returns whether a node owns less than [`UNDERLOAD_PERCENT`] of its share.
     pub(super) fn is_underloaded(&self, node: usize) -> bool {
         self.owned[node] < percent(self.own_share[node], UNDERLOAD_PERCENT)
     }
 
-    /// Returns the weight that a node would need to own in addition to reach its share; `None` if it has reached it.
+    /// Returns how much owned weight a node lacks to reach its share; `None` if it has reached it.
     pub(super) fn missing(&self, node: usize) -> Option<u64> {
         self.own_share[node].checked_sub(self.owned[node]).filter(|missing| *missing > 0)
     }

@@ -9,7 +9,6 @@ use crate::name::ShardId;
 
 use super::steps::Step;
 
-/// Number of failures that are kept.
 const FAILURES: usize = 32;
 /// Maximum length in characters of a recorded failure message.
 const FAILURE_LENGTH: usize = 400;
@@ -31,7 +30,6 @@ pub struct Failure {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SupervisorStatus {
-    /// The current step of each shard that has one.
     pub doing: BTreeMap<ShardId, ActiveStep>,
     /// Recent failures, newest first.
     pub failures: Vec<Failure>,

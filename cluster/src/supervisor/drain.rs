@@ -65,8 +65,8 @@ impl Supervisor {
         DrainReport { handed_over, left, closed, spared }
     }
 
-    /// Clears the leaving mark that [`Self::drain`] set on this node's name. A node that stops because a newer node has
-    /// its name must do so, or the newer node would get no shards.
+    /// Clears the leaving mark that [`Self::drain`] set on this node's name. Call it when this node stops because a
+    /// newer node has the same name; otherwise the newer node gets no shards.
     pub async fn release_name(&self) {
         let Some(join) = join_command(self.router().me(), self.membership()) else { return };
         if let Err(error) = self.proposals().propose(&join, PROPOSE_DEADLINE).await {
@@ -149,7 +149,6 @@ impl Supervisor {
         })
     }
 
-    /// Returns whether another node can take this node's shards.
     fn can_be_taken(&self, map: &ShardMap) -> bool {
         let peers = self.membership().peers();
         map.members().iter().any(|(name, member)| {

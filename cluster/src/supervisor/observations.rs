@@ -18,11 +18,11 @@ const FORMER_OWNER_FOR: Duration = Duration::from_secs(60);
 /// no shards to the node. Probation doubles each time that the node restarts after a short run.
 const LONGEST_PROBATION: u32 = 16;
 
-/// Past observations. All times are relative to the same moment, by a monotonic clock.
+/// All times are measured from the same moment, by a monotonic clock.
 #[derive(Clone, Debug, Default)]
 pub struct Observations {
-    /// Since when this process has observed without a pause. After a pause, such as by SIGSTOP, all other nodes seem to
-    /// have been silent for as long, which says nothing about them.
+    /// Start of the uninterrupted observation. After a pause of this process, such as by SIGSTOP, every other node
+    /// seems to have been silent, so earlier silence does not count.
     watching_since: Option<Duration>,
     looked_at: Duration,
     nodes: BTreeMap<NodeName, NodeRecord>,
@@ -33,7 +33,7 @@ pub struct Observations {
     departure: Option<Departure>,
     sizes: Sizes,
     balanced_at: Option<Duration>,
-    /// The owner of each shard, with the version of the map that they are from.
+    /// A version of the map, and the owner of each shard in that version.
     owners: (u64, Vec<Option<NodeName>>),
     former_owners: BTreeMap<ShardId, (NodeName, Duration)>,
 }
@@ -200,7 +200,8 @@ impl Observations {
             let has_other_disk = peers.get(name).is_some_and(|peer| {
                 peer.alive() && peer.raft_id.is_some_and(|raft_id| raft_id != *id)
             });
-            // A stopping node gossips `draining`. A leaving member that does not was drained and continues to run.
+            // A node that is stopping gossips `draining`. If a leaving member does not gossip it, an operator drained
+            // the node and it keeps running.
             let is_drained = map.members().get(name).is_some_and(|member| member.leaving)
                 && peers.get(name).is_some_and(|peer| peer.alive() && !peer.draining);
             has_other_disk || is_drained || !map.members().contains_key(name)

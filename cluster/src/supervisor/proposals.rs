@@ -11,7 +11,6 @@ use crate::consensus::RaftNode;
 use crate::name::NodeName;
 use crate::shard_map::{Command, Outcome};
 
-/// Maximum number of redirects to another leader that are followed in a row.
 const MAX_REDIRECTS: usize = 4;
 /// Maximum number of nodes that are asked before a pause.
 const MAX_NODES_ASKED: usize = 64;

@@ -16,13 +16,11 @@ use crate::shard_map::{Command, Refusal};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
     pub shards: u64,
-    /// Number of replicas on the node.
     pub replicas: u64,
     /// Total known size, copies included.
     pub bytes: u64,
 }
 
-/// A plan, with the load before and after it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RebalancePlan {
     pub plan: Plan,

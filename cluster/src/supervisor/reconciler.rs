@@ -26,7 +26,6 @@ const CHEAP_AT_ONCE: usize = 16;
 /// Delay after the first failure. It doubles with each further one.
 const FIRST_RETRY: Duration = Duration::from_millis(250);
 const LAST_RETRY: Duration = Duration::from_secs(30);
-/// Delay after a step returned [`HostError::Waits`].
 const WAIT_RETRY: Duration = Duration::from_secs(2);
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(10);
 /// How long the map may take to show a committed proposal.

@@ -31,9 +31,8 @@ pub struct Rules {
     pub successor_grace: Duration,
     /// After this time a node that has left is removed from the members.
     pub member_grace: Duration,
-    /// Maximum number of concurrent shard moves.
     pub moves_at_once: usize,
-    /// Whether shards move from full nodes to emptier ones automatically.
+    /// Whether shards are rebalanced automatically.
     pub rebalance: bool,
     pub rebalance_interval: Duration,
 }

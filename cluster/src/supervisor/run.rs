@@ -20,13 +20,11 @@ use crate::name::NodeName;
 use crate::router::Router;
 use crate::shard_map::{Command, ShardMap};
 
-/// Time after a start during which a node proposes to rejoin whenever the map marks it as leaving; the time is extended
-/// until one proposal is committed. Such a mark dates from before the restart, while a later one means that an operator
-/// drained the node.
+/// For this long after its start, and until one such proposal is committed, a node proposes to rejoin whenever the map
+/// marks it as leaving. A mark in this period dates from before the restart; a later one means that an operator drained
+/// the node.
 const REJOIN_PERIOD: Duration = Duration::from_secs(30);
-/// Interval of the check whether the map marks this node as leaving.
 const REJOIN_INTERVAL: Duration = Duration::from_secs(1);
-/// Time limit for one proposal to rejoin.
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug)]

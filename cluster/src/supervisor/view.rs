@@ -20,7 +20,6 @@ pub struct RaftView {
     pub changing: bool,
     /// The voters whose agreement a change needs.
     pub electorate: Electorate,
-    /// Members that get the log but do not vote.
     pub learners: BTreeMap<RaftId, RaftNode>,
 }
 

@@ -1,4 +1,4 @@
-//! Tests the gossip of real nodes over loopback.
+//! Runs real gossip nodes over loopback.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};

@@ -165,7 +165,6 @@ impl Running {
         Self { callee, guard, address, stop, task }
     }
 
-    /// Stops the server and its connections.
     async fn stop(self) {
         self.stop.cancel();
         self.task.await.unwrap();
@@ -181,7 +180,6 @@ impl Running {
         peers.call(RaftId(5), &node, "append", b"hello".to_vec(), DEADLINE).await
     }
 
-    /// Returns the reason of each refused call.
     fn refused(&self) -> Vec<Refusal> {
         let mut all = Vec::new();
         for reason in Refusal::ALL {

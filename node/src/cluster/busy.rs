@@ -11,7 +11,6 @@ use parking_lot::Mutex;
 pub struct Busy(Mutex<HashMap<NodeName, Instant>>);
 
 impl Busy {
-    /// Records that a node must get no searches for the duration `again_after`.
     pub fn pause(&self, node: &NodeName, again_after: Duration) {
         let mut until = self.0.lock();
         until.retain(|_, until| *until > Instant::now());

@@ -29,7 +29,6 @@ use crate::config::Config;
 
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 const HANDSHAKE: Duration = Duration::from_secs(5);
-/// Maximum number of concurrent TLS handshakes.
 const HANDSHAKES: usize = 256;
 /// Pause after a failed accept, such as for a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);

@@ -40,7 +40,6 @@ fn leader_of(status: &Status) -> Option<(u64, RaftId)> {
     status.leader.map(|leader| (status.term, leader))
 }
 
-/// Counts the changes of each shard between two maps.
 fn count(before: &ShardMap, now: &ShardMap, metrics: &ClusterMetrics) {
     let is_same_group = before.incarnation() == now.incarnation();
     for (number, shard) in (0..).map(ShardId).zip(now.shards()) {

@@ -1,4 +1,4 @@
-//! Errors of operations on the cluster.
+//! The errors of operators' requests, such as moving a shard or draining a node.
 
 use aeterna_cluster::name::NodeName;
 use aeterna_cluster::shard_map::Refusal;

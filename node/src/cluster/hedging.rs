@@ -18,7 +18,6 @@ const USUAL_PER_MILLE: usize = 950;
 /// Maximum budget: the number of hedged calls that are allowed in a burst.
 const BURST: f64 = 10.0;
 
-/// Recent response times, and the budget of hedged calls.
 #[derive(Debug)]
 pub struct Hedging {
     least: Duration,

@@ -285,7 +285,6 @@ impl Cluster {
         }
     }
 
-    /// Waits until another node with the same name has started.
     async fn wait_until_superseded(&self) {
         let mut superseded = self.membership.superseded();
         if superseded.wait_for(|superseded| *superseded).await.is_err() {

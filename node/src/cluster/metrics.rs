@@ -168,7 +168,6 @@ impl Drop for PartRunning {
 pub struct ClusterGauges {
     pub shards: Vec<(&'static str, u64)>,
     pub nodes: Vec<(&'static str, u64)>,
-    /// Age of the oldest heartbeat among live nodes.
     pub oldest_heartbeat: Duration,
     /// Highest phi among live nodes: the failure detector's suspicion that a node is dead.
     pub highest_phi: f64,

@@ -81,7 +81,6 @@ const FIRST_SHARD_PAUSE: Duration = Duration::from_millis(100);
 const ID_TRIES: usize = 64;
 /// If the shard map was not checked for this long, the process was paused or is overloaded.
 const MAX_MAP_CHECK_AGE: Duration = Duration::from_secs(2);
-/// Time limit for fetching a newer shard map.
 pub const REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
 /// gRPC metadata key under which a node that refuses a call sends the version of its shard map.
 const MAP_VERSION: &str = "aeterna-map-version";
@@ -241,7 +240,6 @@ impl Cluster {
         self.peer_timeout
     }
 
-    /// Returns the handler of the cluster's internal calls.
     pub fn control_service(&self) -> ControlService {
         ControlService {
             consensus: Arc::clone(&self.consensus),

@@ -29,7 +29,6 @@ impl Cluster {
         self.shard(shard)
     }
 
-    /// Pins a shard to a node, or removes the pin.
     pub async fn pin_shard(&self, shard: u32, to: Option<&str>) -> Result<Shard, OperationError> {
         self.shard(shard)?;
         let node = to.map(|to| self.member(to)).transpose()?;
@@ -92,7 +91,6 @@ impl Cluster {
         self.change(Command::Leave { node }).await
     }
 
-    /// Allows a drained node to own shards again.
     pub async fn undrain_node(&self, name: &str) -> Result<(), OperationError> {
         let node = self.member(name)?;
         let member = self.map().members().get(&node).cloned();

@@ -35,11 +35,10 @@ use crate::files::write_durably;
 const GOSSIP_TIME: Duration = Duration::from_secs(4);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Limits on connections and retained events for opening the catalog. They are minimal, as this
+/// Number of connections and of retained events with which the catalog is opened. One of each is enough, because this
 /// module only reads.
 const CATALOG: (u32, u32) = (1, 1);
 
-/// Reasons not to recover the group.
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
     #[error(transparent)]
@@ -77,7 +76,6 @@ impl From<aeterna_repo::cold_storage::ColdError> for RecoverError {
     }
 }
 
-/// The source of the new group's shard map.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MapSource {
     /// The log of the old group on this disk.
@@ -98,7 +96,6 @@ pub struct PreparedRecovery {
     mine: Recovery,
     is_claimed: bool,
     pub source: MapSource,
-    /// The newest map found.
     pub known: ShardMap,
     /// The map of the new group, with higher epochs.
     pub map: ShardMap,
@@ -362,8 +359,8 @@ impl RunningNodes {
     }
 }
 
-/// Requests a node's map, and finds out whether the node leads. The test is a command that changes
-/// nothing: a leader answers it only after a majority has agreed.
+/// Requests a node's map, and finds out whether the node leads by proposing a command that changes nothing. A leader
+/// answers that proposal only after a majority has agreed.
 async fn query_node(peers: &Arc<Peers>, node: &RaftNode, raft_id: RaftId) -> Option<NodeResponse> {
     let map = match peers.pull_map(node, 0, ANSWER_TIMEOUT).await {
         Ok(map) => map,

@@ -11,7 +11,7 @@ use super::start::{RETRY, StartError, same_shards};
 use crate::config::Config;
 use crate::starting::Starting;
 
-/// Limits on connections and retained events for opening the catalog. They are minimal, as this
+/// Number of connections and of retained events with which the catalog is opened. One of each is enough, because this
 /// module only reads.
 const CATALOG: (u32, u32) = (1, 1);
 

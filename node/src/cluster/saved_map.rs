@@ -17,7 +17,6 @@ use super::Cluster;
 use crate::files::write_durably;
 
 const FILE: &str = "shard-map";
-/// Minimal time between two writes.
 const SAVE_EVERY: Duration = Duration::from_secs(1);
 
 fn path(folder: &Path) -> PathBuf {

@@ -24,13 +24,10 @@ use crate::config::{ColdProvider, Config};
 use crate::files::write_durably;
 use crate::starting::Starting;
 
-/// Stores the cluster's identity.
 const CLAIM_FILE: &str = "claim.json";
-/// Stores the last known recovery of the Raft group.
 const RECOVERY_FILE: &str = "recovery.json";
 /// A random number that identifies this disk when nodes compete to create the cluster.
 const TOKEN_FILE: &str = "token";
-/// Stores the generation of the node's last start.
 const GENERATION_FILE: &str = "generation";
 /// Pause between attempts to reach cold storage or the database.
 pub(super) const RETRY: Duration = Duration::from_secs(2);
@@ -90,7 +87,6 @@ pub enum StartError {
 }
 
 impl StartError {
-    /// Converts an error of a recovery that an operator has requested.
     pub fn recover(error: super::recover::RecoverError) -> Self {
         match error {
             super::recover::RecoverError::Start(error) => error,
@@ -152,7 +148,6 @@ pub fn keys(config: &Config) -> Result<Option<ClusterKeys>, StartError> {
     Ok(Some(ClusterKeys { current: seal, other: also }))
 }
 
-/// Reads the certificates for calls between nodes, if configured.
 pub fn tls(config: &Config) -> Result<Option<PeerTls>, StartError> {
     let settings =
         [&config.cluster_tls_ca, &config.cluster_tls_certificate, &config.cluster_tls_key];
@@ -178,7 +173,6 @@ pub fn name(config: &Config) -> Result<NodeName, StartError> {
 /// The cluster's identity and last recovery, as saved on this disk.
 pub struct SavedIdentity {
     pub claim: ClusterClaim,
-    /// The last recovery of the Raft group, if any.
     pub recovery: Option<Recovery>,
 }
 

@@ -224,7 +224,6 @@ fn no_leader_warning(nodes: &[Node], raft: &Raft) -> String {
     )
 }
 
-/// Returns a warning if a voter has lost its disk.
 fn lost_disk_warning(raft: &Raft) -> Option<String> {
     (!raft.lost_voters.is_empty()).then(|| {
         format!(

@@ -241,7 +241,6 @@ impl Group {
     }
 }
 
-/// A folder that is removed on drop.
 struct TempFolder(PathBuf);
 
 impl TempFolder {

@@ -109,7 +109,6 @@ impl MembershipApi for FakeGossip {
     }
 }
 
-/// A host for shards without data.
 #[derive(Default)]
 pub struct EmptyHost(Mutex<BTreeMap<ShardId, Epoch>>);
 

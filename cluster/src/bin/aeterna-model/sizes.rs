@@ -21,7 +21,7 @@ pub fn of_shards(model: Model) -> Vec<u64> {
     shards
 }
 
-/// Returns a pseudo-random number that is the same in every run (splitmix64).
+/// SplitMix64 as a hash of `number`. A binary cannot use the test kit, which is only a dev-dependency.
 pub fn splitmix64(number: u64) -> u64 {
     let mut mixed = number.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -14,7 +14,6 @@ use redb::Database;
 
 use super::StoreError;
 
-/// Interval between attempts to write to a full disk.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 type Opener = Box<dyn Fn() -> Result<Database, redb::Error> + Send + Sync>;

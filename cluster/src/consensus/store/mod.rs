@@ -48,7 +48,6 @@ const VALUES: TableDefinition<&str, &[u8]> = TableDefinition::new("values");
 
 const IDENTITY: &str = "identity";
 const VOTE: &str = "vote";
-/// The last entry known to be committed.
 const COMMITTED: &str = "committed";
 /// The last entry that was removed from the start of the log.
 const PURGED: &str = "purged";
@@ -138,7 +137,6 @@ impl Store {
         Self { file: Arc::new(file), committed: Arc::default(), pace: None }
     }
 
-    /// Lets a simulated disk decide when each access happens.
     pub fn paced(self, pace: Arc<dyn DiskScheduler>) -> Self {
         Self { pace: Some(pace), ..self }
     }

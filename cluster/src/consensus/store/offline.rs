@@ -19,7 +19,6 @@ fn backup_name(incarnation: u32) -> String {
     format!("raft.before-{incarnation}.redb")
 }
 
-/// Renames the old Raft file to its backup name, and returns the new path.
 pub(crate) fn set_aside(folder: &Path, incarnation: u32) -> Result<PathBuf, ConsensusError> {
     let kept = folder.join(backup_name(incarnation));
     let renamed = fs::rename(folder.join(FILE), &kept).and_then(|()| sync_folder(folder));
@@ -27,7 +26,6 @@ pub(crate) fn set_aside(folder: &Path, incarnation: u32) -> Result<PathBuf, Cons
 }
 
 impl Store {
-    /// Like [`Store::open`], but on a blocking thread.
     pub async fn open_blocking(folder: &Path) -> Result<Self, ConsensusError> {
         let folder = folder.to_owned();
         let opened = tokio::task::spawn_blocking(move || Self::open(&folder)).await;

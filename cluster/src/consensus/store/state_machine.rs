@@ -59,7 +59,6 @@ pub(crate) struct Builder {
 }
 
 impl StateMachine {
-    /// Restores the state from the newest snapshot.
     pub async fn open(store: Store, cluster: Uuid, shards: u32) -> Result<Self, StoreError> {
         let empty = Arc::new(ShardMap::new(cluster, shards));
         let published =

@@ -72,7 +72,6 @@ pub fn carry_out(situation: &Situation, plan: placement::Plan) -> Vec<Command> {
     ownership::carry_out(situation, plan, usize::MAX)
 }
 
-/// Returns whether [`decide`] checks the balance of shards in this situation.
 pub(super) fn checks_balance(situation: &Situation) -> bool {
     ownership::is_time_to_balance(situation)
 }

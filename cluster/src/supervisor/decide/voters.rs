@@ -83,7 +83,6 @@ impl<'a> VoterState<'a> {
         self.wanted.saturating_sub(self.healthy())
     }
 
-    /// Adds a learner if there are fewer learners than missing voters.
     fn add_learner_if_needed(&self) -> Option<Action> {
         if self.is_late || self.ready.len() >= self.needed() {
             return None;
@@ -172,7 +171,6 @@ impl<'a> VoterState<'a> {
         peer.is_some_and(|peer| peer.alive() && peer.raft_id == Some(id))
     }
 
-    /// Removes a learner that is lost or no longer needed.
     fn remove_unneeded_learner(&self) -> Option<Action> {
         let situation = self.situation;
         let is_needed = self.needed() > 0;

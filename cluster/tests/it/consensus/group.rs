@@ -194,19 +194,16 @@ impl Group {
         assert!(again.status().term >= status.term, "an older term");
     }
 
-    /// Gives a stopped node an empty disk.
     pub fn lose_disk(&self, number: usize) {
         assert!(!self.numbers().contains(&number));
         *self.disks.lock().unwrap().entry(number).or_default() += 1;
     }
 
-    /// Blocks all messages between two sides.
     pub fn cut(&self, one: &[usize], other: &[usize]) {
         self.cut_from(one, other);
         self.cut_from(other, one);
     }
 
-    /// Blocks messages from one side to the other.
     pub fn cut_from(&self, from: &[usize], to: &[usize]) {
         let mut cut = self.net.cut.lock().unwrap();
         for (from, to) in from.iter().flat_map(|from| to.iter().map(move |to| (from, to))) {

@@ -16,7 +16,6 @@ pub enum Event {
     Released(ShardId, bool),
 }
 
-/// The cold storage of all nodes.
 #[derive(Default)]
 pub struct FakeColdStorage {
     shards: Mutex<BTreeMap<ShardId, Stored>>,
@@ -95,7 +94,6 @@ impl Host {
         *self.failures.lock().unwrap()
     }
 
-    /// Returns the highest number of concurrent activations so far.
     pub fn most_at_once(&self) -> usize {
         self.at_once.lock().unwrap().1
     }

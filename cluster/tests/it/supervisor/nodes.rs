@@ -261,7 +261,6 @@ impl Nodes {
         consensus.shutdown().await;
     }
 
-    /// Removes a killed node's disk.
     pub fn lose_disk(&self, number: usize) {
         std::fs::remove_dir_all(self.folder.path().join(number.to_string())).unwrap();
     }
@@ -359,7 +358,6 @@ pub async fn with_timeout<F: Future>(what: &str, future: F) -> F::Output {
     timeout(PATIENCE, future).await.unwrap_or_else(|_| panic!("not within {PATIENCE:?}: {what}"))
 }
 
-/// Keeps the gossiped facts of a running node up to date.
 async fn publish_facts(
     membership: Arc<Membership>,
     router: Arc<Router>,

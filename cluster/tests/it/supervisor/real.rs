@@ -1,5 +1,3 @@
-//! Tests clusters of whole nodes in one process.
-
 use std::time::{Duration, Instant};
 
 use aeterna_cluster::name::{Epoch, ShardId};

@@ -17,7 +17,6 @@ enum Write {
     Length(usize),
 }
 
-/// A disk that forgets writes that were not synced.
 #[derive(Debug, Default)]
 pub struct Disk {
     /// The content that reads return.

@@ -3,7 +3,6 @@
 use super::*;
 
 impl TestCluster {
-    /// Returns a settled cluster with automatic balancing.
     fn balancing(nodes: u64, shards: u32, copies: usize) -> Self {
         let mut world = Self::new(nodes, shards);
         (world.rules.rebalance, world.rules.copies) = (true, copies);
@@ -14,7 +13,7 @@ impl TestCluster {
     }
 
     /// Carries out all decisions and simulates the nodes: each serves what it owns, and moves end. Returns how many
-    /// shards changed owners. Checks that many shards move at once only if a node leaves.
+    /// shards changed owners. Asserts that at most 8 shards move at once, unless a node is leaving.
     fn pass_by(&mut self, time: Duration) -> usize {
         let (end, mut moves) = (self.now + time, 0);
         while self.now < end {
