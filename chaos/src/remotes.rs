@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_commit_has_no_turn_before_it() {
+    fn the_first_commit_has_only_one_rotating_file() {
         assert_eq!(files_of("chaos/a", 1).len(), 3);
     }
 }

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_lasts_until_the_last_search_that_lacked_something() {
+    fn a_fault_lasts_until_the_last_incomplete_search() {
         let second = 1_000_000;
         let history = [
             search("node-2", 5 * second, false),

@@ -187,7 +187,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_cluster_is_settled_when_a_node_misses_nothing() {
+    fn a_cluster_is_settled_when_its_status_shows_no_problem() {
         let node = |state: &str| json!({"name": "node-1", "state": state});
         let well = json!({
             "unhealthyShards": [],

@@ -68,7 +68,7 @@ fn verdict(parts: &[Vec<Entry>]) -> Verdict {
 
 /// Checks that there is exactly one violation, which contains `what`.
 #[track_caller]
-fn is_wrong(parts: &[Vec<Entry>], what: &str) {
+fn assert_violation(parts: &[Vec<Entry>], what: &str) {
     let violations = verdict(parts).violations;
     assert!(violations.len() == 1 && violations[0].contains(what), "{violations:#?}");
 }
@@ -97,12 +97,15 @@ fn allowed_histories_have_no_violations() {
 #[test]
 fn a_complete_answer_has_every_commit_reported_as_indexed() {
     let searched = |seen| vec![search("searcher", 50, found(true, seen))];
-    is_wrong(&[work(), searched(None), end()], "nothing of chaos/a, of which commit 2");
-    is_wrong(&[work(), searched(commit(1)), end()], "at commit 1, when 2 was said to be indexed");
+    assert_violation(&[work(), searched(None), end()], "nothing of chaos/a, of which commit 2");
+    assert_violation(
+        &[work(), searched(commit(1)), end()],
+        "at commit 1, when 2 was said to be indexed",
+    );
     let mixture = Some(FoundFiles::Mixture(BTreeMap::new()));
-    is_wrong(&[work(), searched(mixture), end()], "as no commit has it");
+    assert_violation(&[work(), searched(mixture), end()], "as no commit has it");
     let strange = Some(FoundFiles::Commit { number: 2, id: "id1".to_owned() });
-    is_wrong(&[work(), searched(strange), end()], "with the id id1");
+    assert_violation(&[work(), searched(strange), end()], "with the id id1");
 }
 
 #[test]
@@ -115,15 +118,15 @@ fn a_copy_may_be_behind_for_as_long_as_it_is_allowed() {
 #[test]
 fn results_before_a_push_or_after_a_removal_are_violations() {
     let early = vec![search("searcher", 10, found(true, commit(2)))];
-    is_wrong(&[work(), early, end()], "at commit 2, before there was one");
+    assert_violation(&[work(), early, end()], "at commit 2, before there was one");
     let unasked = vec![push(1, 5), search("searcher", 10, found(true, commit(1)))];
-    is_wrong(&[unasked], "which nobody had asked for");
+    assert_violation(&[unasked], "which nobody had asked for");
     let removed = vec![call(Call::Remove, 60, Answer::Accepted)];
     let gone = operation(JUDGE, span(900, 905), Call::Show(NAME.to_owned()), Answer::Unknown);
     let end = || vec![gone.clone(), search(JUDGE, 910, found(true, None))];
     assert_eq!(verdict(&[work(), removed.clone(), end()]).violations, [""; 0]);
     let late = vec![search("searcher", 70, found(true, commit(2)))];
-    is_wrong(&[work(), removed, late, end()], "which had been removed");
+    assert_violation(&[work(), removed, late, end()], "which had been removed");
     let wrong =
         vec![call(Call::Show, 70, Answer::Unknown), gone, search(JUDGE, 910, found(true, None))];
     let violations = verdict(&[work(), wrong]).violations;
@@ -158,12 +161,12 @@ fn promised_commits_are_indexed_at_the_end() {
             search(JUDGE, 910, found(true, commit(2))),
         ]
     };
-    is_wrong(&[late(Answer::Accepted)], "at commit 1, 2 was promised");
+    assert_violation(&[late(Answer::Accepted)], "at commit 1, 2 was promised");
     let unanswered = late(Answer::Failed("cut off".to_owned()));
     assert_eq!(verdict(&[unanswered]).violations, [""; 0]);
     let older =
         vec![ask(900, Call::Show(name()), shown(2)), search(JUDGE, 910, found(false, commit(1)))];
-    is_wrong(&[work(), older], "at the end node-1 answers");
+    assert_violation(&[work(), older], "at the end node-1 answers");
 }
 
 fn view(node: &str, at: u64, version: u64, shards: &[(u64, &str)]) -> Entry {
@@ -189,13 +192,13 @@ fn the_map_has_one_history() {
     assert_eq!(verdict(std::slice::from_ref(&good)).violations, [""; 0]);
     assert_eq!(verdict(std::slice::from_ref(&good)).epochs, 1);
     let two_owners = vec![view("node-3", 4, 3, &[(2, "node-1"), (1, "node-2")])];
-    is_wrong(&[good.clone(), two_owners], "shard 0 has (2, Some(\"node-3\")) in map 2");
+    assert_violation(&[good.clone(), two_owners], "shard 0 has (2, Some(\"node-3\")) in map 2");
     let back = vec![view("node-3", 4, 3, &[(1, "node-1"), (1, "node-2")])];
-    is_wrong(&[good.clone(), back], "shard 0 has (2");
+    assert_violation(&[good.clone(), back], "shard 0 has (2");
     let other = vec![view("node-3", 4, 2, &[(2, "node-2"), (1, "node-2")])];
-    is_wrong(&[good.clone(), other], "map 2 says of shard 0");
+    assert_violation(&[good.clone(), other], "map 2 says of shard 0");
     let older = vec![view("node-1", 4, 1, &[(1, "node-1"), (1, "node-2")])];
-    is_wrong(&[good.clone(), older], "node-1 follows map 1, after it followed 2");
+    assert_violation(&[good.clone(), older], "node-1 follows map 1, after it followed 2");
     let led_by = |at, leader: &str| {
         let mut view = view("node-3", at, 2, &[(2, "node-3"), (1, "node-2")]);
         if let Entry::View(view) = &mut view {
@@ -206,5 +209,5 @@ fn the_map_has_one_history() {
     let next = vec![led_by(4, "node-1"), led_by(6, "node-2")];
     assert_eq!(verdict(&[good.clone(), next.clone()]).violations, [""; 0]);
     let again = vec![led_by(8, "node-1")];
-    is_wrong(&[good, next, again], "node-3 sees node-1 lead again in term 2");
+    assert_violation(&[good, next, again], "node-3 sees node-1 lead again in term 2");
 }

@@ -192,7 +192,7 @@ proptest! {
     }
 
     #[test]
-    fn copies_stand_in_different_zones(
+    fn copies_are_placed_in_different_zones(
         zones in prop::collection::vec(2usize..4, 2..4), sizes in sizes(), copies in 2usize..4
     ) {
         let mut input = cluster(0, &sizes, copies);

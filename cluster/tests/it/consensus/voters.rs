@@ -39,7 +39,7 @@ async fn initialising_again_changes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_of_no_group_waits() {
+async fn a_node_outside_any_group_waits() {
     let group = Group::new(SHARDS);
     group.open(0).await;
     let refused = group.node(0).propose(join(0, 100)).await;
@@ -173,7 +173,7 @@ async fn a_change_whose_leader_was_lost_is_finished_by_the_next() {
 }
 
 /// Stops the leader until the others have committed a command without it.
-async fn goes_on_without_its_leader(group: &Group, capacity: u32) {
+async fn assert_survives_leader_loss(group: &Group, capacity: u32) {
     let leader = group.leader().await;
     group.stop(leader).await;
     assert_eq!(group.propose(join(9, capacity)).await, [Ok(())]);
@@ -190,7 +190,7 @@ async fn a_group_that_grows_or_shrinks_can_lose_its_leader_after_every_step() {
             group.add_learner(number).await;
         }
         group.change_voters(&pair.map(|number| group.id(number)), &[]).await;
-        goes_on_without_its_leader(&group, step).await;
+        assert_survives_leader_loss(&group, step).await;
         step += 1;
     }
     let leader = group.leader().await;
@@ -203,7 +203,7 @@ async fn a_group_that_grows_or_shrinks_can_lose_its_leader_after_every_step() {
     for number in gone {
         group.stop(number).await;
     }
-    goes_on_without_its_leader(&group, step).await;
+    assert_survives_leader_loss(&group, step).await;
     let leader = group.leader().await;
     let status = group.status(leader, |status| !status.changing).await;
     assert_eq!((status.voters.len(), status.learners.len()), (3, 0));
@@ -222,7 +222,7 @@ async fn a_lost_voter_is_replaced_in_one_change_and_the_leader_can_go_next() {
     group.open(lost).await;
     group.add_learner(lost).await;
     group.change_voters(&[group.id(lost)], &[lost_id]).await;
-    goes_on_without_its_leader(&group, 1).await;
+    assert_survives_leader_loss(&group, 1).await;
     let leader = group.leader().await;
     let status = group.status(leader, |status| !status.changing).await;
     assert_eq!((status.voters.len(), status.learners.len()), (3, 0));

@@ -97,7 +97,7 @@ impl Fake {
     }
 
     /// Returns a cluster in which node 1 leads.
-    pub fn that_follows(nodes: u64, shards: u32) -> Arc<Self> {
+    pub fn with_other_leader(nodes: u64, shards: u32) -> Arc<Self> {
         let fake = Self::new(nodes, shards);
         fake.raft.lock().unwrap().leads = false;
         *fake.leader.lock().unwrap() = Some(name(1));

@@ -143,7 +143,7 @@ async fn maps_are_pulled_from_the_node_with_the_newest() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_outside_the_group_follows_the_gossip() {
-    let fake = Fake::that_follows(2, 2);
+    let fake = Fake::with_other_leader(2, 2);
     let elsewhere = Fake::new(2, 2);
     elsewhere.assign(0, 0);
     let map = ShardMap::clone(&elsewhere.map.borrow());
@@ -192,7 +192,7 @@ async fn proposals_find_the_leader() {
 
 #[tokio::test(start_paused = true)]
 async fn proposals_wait_for_a_leader_until_the_deadline() {
-    let fake = Fake::that_follows(3, 1);
+    let fake = Fake::with_other_leader(3, 1);
     *fake.leader.lock().unwrap() = None;
     let proposals = proposals(&fake);
     let leave = Command::Leave { node: name(0) };

@@ -51,7 +51,7 @@ impl Node {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_serves_the_shards_it_owns() {
-    let fake = Fake::that_follows(2, 4);
+    let fake = Fake::with_other_leader(2, 4);
     fake.assign(0, 0);
     fake.assign(1, 1);
     fake.assign(2, 0);
@@ -71,7 +71,7 @@ async fn a_node_serves_the_shards_it_owns() {
 
 #[tokio::test(start_paused = true)]
 async fn restores_are_limited_and_begin_with_the_smallest_shard() {
-    let fake = Fake::that_follows(2, 5);
+    let fake = Fake::with_other_leader(2, 5);
     (0..5).for_each(|shard| fake.assign(shard, 0));
     let sizes = [50, 10, 40, 20, 30];
     fake.see(1, |peer| {
@@ -98,7 +98,7 @@ async fn restores_are_limited_and_begin_with_the_smallest_shard() {
 
 #[tokio::test(start_paused = true)]
 async fn failed_steps_are_retried_with_backoff() {
-    let fake = Fake::that_follows(2, 1);
+    let fake = Fake::with_other_leader(2, 1);
     fake.assign(0, 0);
     let node = start(fake, |host| host);
     node.host.fail(4);
@@ -122,7 +122,7 @@ async fn failed_steps_are_retried_with_backoff() {
 #[tokio::test(start_paused = true)]
 async fn a_shard_that_moves_is_uploaded_before_its_owner_changes() {
     for has_replicas in [false, true] {
-        let fake = Fake::that_follows(2, 1);
+        let fake = Fake::with_other_leader(2, 1);
         fake.assign(0, 0);
         let node = start(fake, |host| if has_replicas { host.with_replicas() } else { host });
         node.until("it is served", |node| node.serves(&[(0, 1)])).await;
@@ -159,7 +159,7 @@ async fn a_shard_that_moves_is_uploaded_before_its_owner_changes() {
 #[tokio::test(start_paused = true)]
 async fn the_next_owner_copies_a_shard_and_reports_it() {
     for makes_copies in [false, true] {
-        let fake = Fake::that_follows(2, 1);
+        let fake = Fake::with_other_leader(2, 1);
         fake.assign(0, 1);
         let node = start(fake, |host| if makes_copies { host.with_replicas() } else { host });
         node.host.fail(2);
@@ -181,7 +181,7 @@ async fn the_next_owner_copies_a_shard_and_reports_it() {
 
 #[tokio::test(start_paused = true)]
 async fn replicas_come_and_go_with_the_map() {
-    let fake = Fake::that_follows(2, 2);
+    let fake = Fake::with_other_leader(2, 2);
     for (shard, owner) in [(0, 1), (1, 1)] {
         fake.assign(shard, owner);
     }
@@ -207,7 +207,7 @@ async fn replicas_come_and_go_with_the_map() {
 
 #[tokio::test(start_paused = true)]
 async fn a_shard_is_not_handed_to_a_dead_node() {
-    let fake = Fake::that_follows(3, 1);
+    let fake = Fake::with_other_leader(3, 1);
     fake.assign(0, 0);
     fake.see(2, |peer| peer.liveness = Liveness::Dead);
     let node = start(fake, |host| host.with_replicas());
@@ -223,7 +223,7 @@ async fn a_shard_is_not_handed_to_a_dead_node() {
 #[tokio::test(start_paused = true)]
 async fn the_owner_writes_again_after_a_cancelled_move() {
     for has_replicas in [false, true] {
-        let fake = Fake::that_follows(2, 1);
+        let fake = Fake::with_other_leader(2, 1);
         fake.assign(0, 0);
         let node = start(fake, |host| if has_replicas { host.with_replicas() } else { host });
         node.until("it is served", |node| node.serves(&[(0, 1)])).await;
@@ -293,7 +293,7 @@ async fn changes_of_the_group_do_not_block_assignments() {
 
 #[tokio::test(start_paused = true)]
 async fn a_drain_ends_at_its_deadline() {
-    let fake = Fake::that_follows(2, 2);
+    let fake = Fake::with_other_leader(2, 2);
     fake.assign(0, 0);
     fake.assign(1, 0);
     let node = start(fake, |host| host);
@@ -309,7 +309,7 @@ async fn a_drain_ends_at_its_deadline() {
 
 #[tokio::test(start_paused = true)]
 async fn shards_without_a_next_owner_are_uploaded() {
-    let fake = Fake::that_follows(2, 2);
+    let fake = Fake::with_other_leader(2, 2);
     fake.assign(0, 0);
     fake.assign(1, 0);
     fake.see(1, |peer| peer.draining = true);
@@ -328,7 +328,7 @@ async fn shards_without_a_next_owner_are_uploaded() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_left_rejoins_after_a_restart() {
-    let fake = Fake::that_follows(2, 1);
+    let fake = Fake::with_other_leader(2, 1);
     fake.apply(Command::Leave { node: name(0) });
     let node = start(fake, |host| host);
     let is_leaving = |node: &Node| node.fake.map.borrow().members()[&name(0)].leaving;
@@ -342,7 +342,7 @@ async fn a_node_that_left_rejoins_after_a_restart() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_rejoins_when_it_learns_of_its_earlier_departure() {
-    let fake = Fake::that_follows(2, 1);
+    let fake = Fake::with_other_leader(2, 1);
     fake.see(1, |peer| peer.map_version = 99);
     let node = start(fake, |host| host);
     sleep(Duration::from_secs(5)).await;
@@ -354,7 +354,7 @@ async fn a_node_rejoins_when_it_learns_of_its_earlier_departure() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_rejoins_after_a_departure_that_is_committed_late() {
-    let fake = Fake::that_follows(2, 1);
+    let fake = Fake::with_other_leader(2, 1);
     let node = start(fake, |host| host);
     // The node proposes to rejoin even if its map does not show its departure, which may still be uncommitted.
     let returns = |node: &Node| node.fake.returns.load(Ordering::Relaxed);
@@ -366,7 +366,7 @@ async fn a_node_rejoins_after_a_departure_that_is_committed_late() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_rejoins_once_there_is_a_leader() {
-    let fake = Fake::that_follows(2, 1);
+    let fake = Fake::with_other_leader(2, 1);
     let leader = fake.leader.lock().unwrap().take();
     let node = start(fake, |host| host);
     sleep(Duration::from_secs(120)).await;
@@ -379,7 +379,7 @@ async fn a_node_rejoins_once_there_is_a_leader() {
 
 #[tokio::test(start_paused = true)]
 async fn a_rejoin_is_committed_before_a_later_departure() {
-    let fake = Fake::that_follows(2, 1);
+    let fake = Fake::with_other_leader(2, 1);
     *fake.return_takes.lock().unwrap() = Duration::from_secs(2);
     let node = start(fake, |host| host);
     node.until("it says that it is back", |node| !node.fake.asked.lock().unwrap().is_empty()).await;

@@ -7,14 +7,14 @@ impl TestCluster {
         let mut world = Self::new(nodes, shards);
         (world.rules.rebalance, world.rules.copies) = (true, copies);
         world.rules.expected_nodes = usize::try_from(nodes).unwrap();
-        world.pass_by(secs(100));
-        assert_eq!(world.pass_by(secs(300)), 0, "a balanced cluster changes");
+        world.simulate_for(secs(100));
+        assert_eq!(world.simulate_for(secs(300)), 0, "a balanced cluster changes");
         world
     }
 
     /// Carries out all decisions and simulates the nodes: each serves what it owns, and moves end. Returns how many
     /// shards changed owners. Asserts that at most 8 shards move at once, unless a node is leaving.
-    fn pass_by(&mut self, time: Duration) -> usize {
+    fn simulate_for(&mut self, time: Duration) -> usize {
         let (end, mut moves) = (self.now + time, 0);
         while self.now < end {
             for number in 0..10 {
@@ -51,10 +51,10 @@ impl TestCluster {
     /// Stops a node in an orderly way and starts it again a little later.
     fn restart(&mut self, number: u64) {
         self.map.apply(Command::Leave { node: name(number) });
-        self.pass_by(secs(5));
+        self.simulate_for(secs(5));
         assert!(self.owned(number).is_empty());
         self.peers.get_mut(&name(number)).unwrap().liveness = Liveness::Left;
-        self.pass_by(secs(5));
+        self.simulate_for(secs(5));
         self.hear(number);
         self.peers.get_mut(&name(number)).unwrap().generation += 1;
         self.map.apply(Command::Join { node: name(number), zone: None, capacity: 100 });
@@ -69,11 +69,11 @@ impl TestCluster {
 fn a_new_node_gets_its_share_when_it_has_run_for_a_while() {
     let mut world = TestCluster::balancing(5, 60, 1);
     world.hear(5);
-    assert_eq!(world.pass_by(secs(29)), 0);
+    assert_eq!(world.simulate_for(secs(29)), 0);
     // No other node exceeds 125% of its share, but the new node is below its minimum.
-    assert_eq!(world.pass_by(secs(15)), 8);
+    assert_eq!(world.simulate_for(secs(15)), 8);
     assert_eq!(world.owned(5).len(), 8);
-    assert_eq!(world.pass_by(secs(300)), 0);
+    assert_eq!(world.simulate_for(secs(300)), 0);
 }
 
 #[test]
@@ -84,10 +84,10 @@ fn all_nodes_have_their_share_after_a_rolling_restart() {
             world.restart(number);
         }
         assert_eq!(world.owned(0), []);
-        world.pass_by(secs(60));
+        world.simulate_for(secs(60));
         let shares = world.shares(3);
         assert!(shares.iter().all(|owned| (4..=6).contains(owned)), "{copies} copies: {shares:?}");
-        assert_eq!(world.pass_by(secs(600)), 0, "{copies} copies");
+        assert_eq!(world.simulate_for(secs(600)), 0, "{copies} copies");
         assert!(world.map.shards().iter().all(|shard| shard.replicas.len() + 1 == copies));
     }
 }
@@ -97,15 +97,15 @@ fn a_node_that_restarts_again_and_again_gets_nothing() {
     let mut world = TestCluster::balancing(3, 12, 1);
     for _ in 0..3 {
         world.restart(2);
-        world.pass_by(secs(20));
+        world.simulate_for(secs(20));
     }
     for _ in 0..5 {
         world.restart(2);
-        world.pass_by(secs(100));
+        world.simulate_for(secs(100));
         assert_eq!(world.owned(2), []);
     }
     // The node gets its share once it has run for long enough.
-    world.pass_by(secs(480));
+    world.simulate_for(secs(480));
     assert_eq!(world.shares(3), [4; 3]);
 }
 
@@ -122,7 +122,7 @@ fn a_copy_and_its_owner_change_places() {
         }
     }
     assert!(world.owned(0).len() >= 5);
-    world.pass_by(secs(100));
+    world.simulate_for(secs(100));
     assert!(world.owned(0).len() <= 4, "{:?}", world.shares(4));
     for (before, now) in before.shards().iter().zip(world.map.shards()) {
         let holders = |shard: &crate::shard_map::Shard| {
@@ -140,9 +140,9 @@ fn no_balancing_if_disabled_or_a_shard_is_not_served() {
     let mut world = TestCluster::balancing(2, 12, 1);
     world.hear(2);
     world.rules.rebalance = false;
-    assert_eq!(world.pass_by(secs(200)), 0);
+    assert_eq!(world.simulate_for(secs(200)), 0);
     world.rules.rebalance = true;
     world.peers.get_mut(&name(0)).unwrap().shards_serving = 1;
     assert_eq!(world.run(secs(200)), []);
-    assert_eq!(world.pass_by(secs(60)), 4);
+    assert_eq!(world.simulate_for(secs(60)), 4);
 }

@@ -44,7 +44,7 @@ fn one_change_of_the_voters_at_a_time() {
 }
 
 #[test]
-fn voters_stand_in_different_zones() {
+fn voters_are_chosen_from_different_zones() {
     let mut world = TestCluster::new(6, 4);
     for (number, zone) in ["a", "a", "a", "b", "b", "c"].into_iter().enumerate() {
         world.peers.get_mut(&name(number as u64)).unwrap().zone = Some(zone.to_owned());
@@ -54,7 +54,7 @@ fn voters_stand_in_different_zones() {
 }
 
 #[test]
-fn a_dead_voter_is_replaced_late_and_its_replacement_comes_first() {
+fn a_dead_voter_is_replaced_after_a_grace_period_by_a_learner() {
     let mut world = TestCluster::settled(4, 8);
     assert_eq!(world.voters(), [100, 101, 102]);
     world.silence(1);
@@ -252,7 +252,7 @@ fn voters_that_stop_do_not_wait_long_for_successors_that_get_no_log() {
 }
 
 #[test]
-fn a_voter_that_stopped_in_order_is_replaced_after_a_minute() {
+fn a_voter_that_stopped_gracefully_is_replaced_after_a_minute() {
     let mut world = TestCluster::settled(4, 8);
     stop(&mut world, 1);
     world.run(secs(5));
