@@ -80,7 +80,6 @@ actions! {
     /// Read the policies, and check decisions.
     ViewPolicies: Cluster, Administration;
     ChangePolicies: Cluster, Administration;
-    /// See nodes and shards.
     ViewCluster: Cluster, Cluster;
     /// Move shards, drain and remove nodes.
     OperateCluster: Cluster, Cluster;

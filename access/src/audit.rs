@@ -63,10 +63,10 @@ impl TryFrom<String> for Digest {
 #[error("a SHA-256 has 64 hexadecimal digits")]
 pub struct InvalidDigest;
 
-/// Number and hash of a record, to which the next record refers.
+/// Sequence number and hash of a record, by which the next record refers to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
-    /// Number of the record, from 1.
+    /// Position in the tenant's chain, from 1.
     pub sequence: u64,
     pub hash: Digest,
 }

@@ -18,8 +18,7 @@ pub const ADMINISTRATOR: &str = "administrator";
 /// Role that runs the cluster and reads no code.
 pub const OPERATOR: &str = "operator";
 
-/// Identity and permissions under which an operation runs. It is created when a request arrives and passed to every
-/// operation.
+/// Created when a request arrives, and passed to every operation that the request causes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Caller {
     /// Name of the person or service, unique in its tenant.

@@ -1,5 +1,5 @@
-//! Aliases of renamed public items. The crate's module of the same name re-exports each module below, so that the old
-//! paths resolve.
+//! Former names of public items. Each module here is re-exported by the crate's module of the same name, so that old
+//! paths still resolve.
 
 pub mod audit {
     pub use crate::audit::Entitlements as Standing;

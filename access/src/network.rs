@@ -121,12 +121,10 @@ impl AddressPolicy {
         }
     }
 
-    /// Allows only addresses of the public internet.
     pub const fn public() -> Self {
         Self { loopback: false, private: false, proxies: false }
     }
 
-    /// Allows private and loopback addresses besides the public internet.
     pub const fn private() -> Self {
         Self { loopback: true, private: true, proxies: false }
     }

@@ -10,7 +10,6 @@ use crate::token::{RandomnessError, Secret, sha256};
 /// Lifetime of a session: a working day.
 pub const SESSION_TIME: Duration = Duration::hours(12);
 
-/// A session as stored in the catalog.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Session {
@@ -36,7 +35,6 @@ impl Session {
         Ok((cookie, hash))
     }
 
-    /// Returns the hash under which the session with this cookie is stored.
     pub fn hash(cookie: &str) -> Digest {
         Digest(sha256(cookie.as_bytes()))
     }

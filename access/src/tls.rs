@@ -193,7 +193,7 @@ mod tests {
         key: PrivateKeyDer<'static>,
     }
 
-    /// Creates a certificate like `openssl req -x509`: self-signed, and marked as a certificate authority.
+    /// Like `openssl req -x509`, marks the certificate as a certificate authority.
     fn self_signed(change: impl FnOnce(&mut CertificateParams)) -> Server {
         let mut params = CertificateParams::new(vec!["git.example".to_owned()]).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);

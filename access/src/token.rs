@@ -43,7 +43,7 @@ pub struct TokenRecord {
     pub hash: [u8; 32],
     pub created_at: OffsetDateTime,
     pub created_by: String,
-    /// Expiry; `None` for never.
+    /// `None` if the token never expires.
     pub expires_at: Option<OffsetDateTime>,
     /// Time of the last use, to the minute.
     pub last_used_at: Option<OffsetDateTime>,
@@ -60,11 +60,11 @@ pub struct NewToken {
     /// Scopes to which the token is restricted; `None` allows everything that the roles allow.
     pub scopes: Option<BTreeSet<Scope>>,
     pub created_by: String,
-    /// Expiry; `None` for never.
+    /// `None` if the token never expires.
     pub expires_at: Option<OffsetDateTime>,
 }
 
-/// A complete token, shown once to its owner.
+/// The text of a token with its secret. It is shown once to its owner, and never stored.
 pub type ShownToken = Secret;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -155,12 +155,10 @@ impl PresentedToken {
 }
 
 impl TokenRecord {
-    /// Returns whether the token is neither revoked nor expired.
     pub fn is_valid(&self, now: OffsetDateTime) -> bool {
         self.revoked_at.is_none() && self.expires_at.is_none_or(|end| end > now)
     }
 
-    /// Verifies a token and returns its caller.
     pub fn sign_in(
         &self,
         presented: &PresentedToken,

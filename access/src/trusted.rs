@@ -28,7 +28,6 @@ pub fn client_config_of_readable() -> Result<ClientConfig, String> {
     })
 }
 
-/// Returns the path in a variable, if it can be read.
 fn readable(variable: &str) -> Result<Option<PathBuf>, String> {
     let Some(path) = env::var_os(variable).filter(|path| !path.is_empty()) else { return Ok(None) };
     let failed = |error| format!("cannot read {variable}, {}: {error}", path.display());

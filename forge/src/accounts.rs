@@ -2,7 +2,7 @@
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Account {
-    /// Login name; the full path of a group.
+    /// Login name. For a GitLab group, its full path.
     pub login: String,
     pub name: String,
     /// Biography of a user, or description of an organisation.

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-/// Maximum number of segments in a forge's base path.
+/// Maximum number of segments in the base path below which a forge is installed.
 const MAX_FOLDERS: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -19,7 +19,7 @@ const UNUSED: Duration = Duration::from_secs(2 * 3600);
 /// Fastest compression level of zstd.
 const LEVEL: i32 = 1;
 
-/// Cached responses of forges, by URL and credential. Clones share the cache.
+/// Keyed by URL and credential. Clones share the cache.
 #[derive(Clone, Default)]
 pub struct ResponseCache(Arc<Mutex<CacheEntries>>);
 

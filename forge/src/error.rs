@@ -26,7 +26,6 @@ pub enum ForgeError {
     /// The forge refuses access to one repository, or describes it incompletely. Other repositories can still be read.
     #[error("{url} cannot be read: {reason}")]
     Repository { url: String, reason: String },
-    /// The resource has a new URL.
     #[error("{url} has moved")]
     Moved { url: String },
     #[error("{url} takes no more requests for {} s", wait.as_secs())]
@@ -57,7 +56,7 @@ impl ForgeError {
         matches!(self, Self::Repository { .. })
     }
 
-    /// Replaces the URL of the request with that of the forge, for people who may not see the repository.
+    /// Replaces the request's URL, which may name a private repository, with the forge's URL.
     pub fn of_forge(mut self, forge: &str) -> Self {
         match &mut self {
             Self::Unreachable { url, .. }

@@ -22,7 +22,6 @@ use super::tickets::{Issues, Tickets};
 /// Largest page size that servers allow by default.
 const SIZE: (&str, &str) = ("limit", "50");
 
-/// Events for which webhooks are created.
 const EVENTS: [&str; 8] =
     ["push", "create", "delete", "repository", "issues", "issue_comment", "pull_request", "wiki"];
 /// Gitea's names for a repository's code, and for its issues, pull requests and wiki.
@@ -188,7 +187,7 @@ impl Gitea {
         Ok(readers)
     }
 
-    /// Returns the API path of the webhooks: those of an organisation, or of the whole server.
+    /// Returns the API path of the organisation's webhooks, or of the server's if the address has no owner.
     fn hooks(&self) -> Vec<&str> {
         self.owner.as_deref().map_or(vec!["admin", "hooks"], |owner| vec!["orgs", owner, "hooks"])
     }
@@ -197,7 +196,7 @@ impl Gitea {
 #[async_trait]
 impl Forge for Gitea {
     async fn page(&self, after: Option<&str>) -> Result<Page, ForgeError> {
-        // Sort by id, so that new repositories come last and do not shift pages.
+        // Sorted by id, so that new repositories come last and do not shift pages.
         let mut query = vec![SIZE, ("sort", "id"), ("order", "asc")];
         let id;
         if let Some(owner) = &self.owner {

@@ -118,7 +118,6 @@ impl Github {
         Ok(*self.is_organisation.get_or_init(|| account.kind == "Organization"))
     }
 
-    /// Lists repositories that are shared with the credential.
     async fn shared(
         &self,
         kind: (&str, &str),
@@ -177,7 +176,6 @@ impl Github {
     }
 }
 
-/// Events for which webhooks are created.
 const EVENTS: [&str; 15] = [
     "issues",
     "issue_comment",

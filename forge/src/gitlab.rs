@@ -56,7 +56,6 @@ struct User {
     id: u64,
 }
 
-/// A user or a group.
 #[derive(Deserialize)]
 struct Profile {
     #[serde(default)]
@@ -124,7 +123,6 @@ impl From<Project> for ListedRepository {
     }
 }
 
-/// Returns who may read the code of a project.
 pub(crate) fn shown_to(visibility: Option<&str>, repository: Option<&str>) -> Visibility {
     match (visibility, repository) {
         (Some("private"), _) => Visibility::Members,
@@ -139,7 +137,7 @@ impl Gitlab {
         Self { http, owner }
     }
 
-    /// Returns the API path of the webhooks: those of a group, or of the whole server.
+    /// Returns the API path of the group's webhooks, or of the server's if the address has no owner.
     fn hooks(&self) -> Vec<&str> {
         self.owner.as_deref().map_or(vec!["hooks"], |group| vec!["groups", group, "hooks"])
     }
@@ -149,7 +147,6 @@ impl Gitlab {
         Ok(users.and_then(|users| users.into_iter().next()).map(|user| user.id.to_string()))
     }
 
-    /// Returns a page of projects, sorted by id.
     async fn projects(
         &self,
         path: &[&str],

@@ -33,11 +33,9 @@ const MAX_RESPONSE_BYTES: usize = 16 << 20;
 const MAX_ERROR_BYTES: usize = 16 << 10;
 /// Longest message of a forge that errors quote, in characters.
 const MAX_MESSAGE: usize = 200;
-/// Maximum number of pages read from one list.
 const MAX_PAGES: u32 = 1_000;
 /// Pause after a rate limit if the forge does not say how long to wait.
 const PAUSE: Duration = Duration::from_secs(60);
-/// Upper limit of the pause that a forge can request.
 const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
 
 /// User name under which Bitbucket Cloud accepts an access token for git. Its API expects the token without a user
@@ -130,7 +128,7 @@ impl Http {
         after: Option<&str>,
     ) -> Result<Option<ListPage<T>>, ForgeError> {
         let mut url = self.url(path, query);
-        // Older cursors contain only a page number. Such a cursor restarts the list.
+        // Page tokens of earlier releases are plain page numbers. With such a token, the list starts again.
         if let Some(after) = after.filter(|after| after.contains('=')) {
             url.set_query(Some(after));
         }
@@ -287,7 +285,7 @@ impl Http {
             return Err(ForgeError::Limited { url, wait });
         }
         Err(match status {
-            // Gitea answers with this status if a user has no teams.
+            // Gitea answers 405 when it is asked for the teams of a repository that a user owns.
             StatusCode::NOT_FOUND | StatusCode::GONE | StatusCode::METHOD_NOT_ALLOWED => {
                 return Ok(None);
             }
@@ -403,7 +401,6 @@ fn pause(status: StatusCode, headers: &HeaderMap, message: &str) -> Option<Durat
     is_limit.then(|| requested().unwrap_or(PAUSE).clamp(Duration::from_secs(1), LONGEST_PAUSE))
 }
 
-/// Converts the error of a request that got no response.
 fn failure(url: &str, error: &reqwest::Error) -> ForgeError {
     let causes =
         std::iter::successors(Some(error as &(dyn std::error::Error + 'static)), |error| {

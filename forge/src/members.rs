@@ -23,7 +23,7 @@ pub(crate) async fn logins(
     Ok(found.map(|found| found.into_iter().map(|one| one.login.to_lowercase()).collect()))
 }
 
-/// Cached members by the path of their list.
+/// Login names, keyed by the API path of the member list.
 #[derive(Default)]
 pub(crate) struct MemberCache(Mutex<HashMap<String, BTreeSet<String>>>);
 

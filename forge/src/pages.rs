@@ -94,7 +94,6 @@ impl<T> Entries<T> {
     }
 }
 
-/// Returns the query of a URL with the next page number.
 fn next_page_query(asked: &Url) -> String {
     let number = asked.query_pairs().find(|(name, _)| name == "page");
     let number = number.and_then(|(_, number)| number.parse::<u32>().ok()).unwrap_or(1);

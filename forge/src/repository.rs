@@ -1,4 +1,4 @@
-//! Repositories as forges describe them.
+//! A forge's description of a repository: name, URL, visibility and readers.
 
 use std::collections::BTreeSet;
 

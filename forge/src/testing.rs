@@ -19,7 +19,6 @@ pub(crate) struct FakeForge {
     pub(crate) url: String,
     /// Request lines with their `Authorization` header.
     pub(crate) asked: Arc<Mutex<Vec<String>>>,
-    /// Status of each response that was sent.
     pub(crate) statuses: Arc<Mutex<Vec<u16>>>,
     pub(crate) answers: Arc<Mutex<Responses>>,
 }

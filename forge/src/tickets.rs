@@ -24,7 +24,6 @@ pub struct Ticket {
     pub state: String,
     pub labels: Vec<String>,
     pub milestone: Option<String>,
-    /// URL of the page on the forge.
     pub link: String,
     pub created_at: OffsetDateTime,
     /// Time of the last change, including comments.
@@ -202,7 +201,6 @@ impl From<ApiIssue> for Ticket {
     }
 }
 
-/// The issues and pull requests of GitHub or Gitea.
 pub(crate) struct Issues<'a> {
     pub(crate) http: &'a Http,
     /// Parameter for the page size, and its largest value.
@@ -399,7 +397,7 @@ mod tests {
         let page = tickets.page(&repository(), None, None).await.unwrap();
         let last = tickets.page(&repository(), None, page.next.as_deref()).await.unwrap();
         assert_eq!((page.tickets.len(), last.tickets.len(), last.next), (2, 2, None));
-        // Older page tokens are plain page numbers.
+        // Earlier releases stored plain page numbers as page tokens.
         let again = tickets.page(&repository(), None, Some("101")).await.unwrap();
         assert_eq!((again.tickets, again.next), (page.tickets, page.next));
         assert_eq!(tickets.count(&repository()).await.unwrap(), None);

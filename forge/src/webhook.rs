@@ -37,7 +37,6 @@ pub struct Message {
     pub ticket: Option<u64>,
 }
 
-/// Names of the HTTP headers in a forge's messages.
 #[derive(Clone, Copy, Debug)]
 pub struct Headers {
     pub event: &'static str,

@@ -9,7 +9,6 @@ use crate::servers::random_hex;
 const ACCOUNT: &str = "tests";
 const CONTAINER: &str = "aeterna";
 
-/// A running emulator, which is stopped when this is dropped.
 pub(crate) struct Azure {
     server: NpmServer,
     /// The account's key, in base64.

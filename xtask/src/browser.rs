@@ -20,7 +20,6 @@ pub(crate) struct Browser {
 }
 
 impl Browser {
-    /// Finds the browser and its modules, and installs them if necessary.
     pub(crate) fn find() -> Result<Self> {
         let program = tools::debian_program(&CHROMIUM)?;
         let modules = npm::modules(&paths::workspace()?.join("tests/browser"))?;

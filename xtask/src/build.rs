@@ -9,7 +9,6 @@ use serde::Deserialize;
 
 use crate::children;
 
-/// Name of the server's program.
 pub(crate) const AETERNA: &str = "aeterna";
 
 /// Selects the packages and features of all tests. Another selection would build some crates a second time. Fail points
@@ -30,7 +29,7 @@ pub(crate) const WITH_CLIPPY: (&str, &str) = ("RUSTC_WORKSPACE_WRAPPER", "clippy
 pub(crate) struct Artifacts {
     programs: BTreeMap<String, PathBuf>,
     pub(crate) tests: Vec<TestProgram>,
-    /// Errors are here too, but fail the build.
+    /// Also holds the compiler's errors, but then the build has failed.
     pub(crate) warnings: BTreeSet<String>,
 }
 
@@ -42,7 +41,6 @@ pub(crate) struct TestProgram {
     pub(crate) path: PathBuf,
 }
 
-/// Cargo's message about a built executable.
 #[derive(Deserialize)]
 struct Message {
     executable: PathBuf,
@@ -51,7 +49,6 @@ struct Message {
     profile: Profile,
 }
 
-/// Cargo's message with a warning or an error of the compiler.
 #[derive(Deserialize)]
 struct CompilerMessage {
     message: Diagnostic,
@@ -103,12 +100,11 @@ impl Artifacts {
     }
 }
 
-/// Builds every program and every test of the workspace.
 pub(crate) fn everything(root: &Path) -> Result<Artifacts> {
     run(cargo(root).args(EVERYTHING).args(AS_TESTED))
 }
 
-/// Like [`everything`], with clippy's lints among the warnings.
+/// Like [`everything`], and clippy's lints are among the warnings.
 pub(crate) fn everything_linted(root: &Path) -> Result<Artifacts> {
     run(cargo(root).args(EVERYTHING).args(AS_TESTED).envs([WITH_CLIPPY]))
 }

@@ -80,9 +80,7 @@ pub(crate) fn short_runs(xtask: &Path, aeterna: &Path, chaos: &Path) -> [Command
     })
 }
 
-/// Builds the programs, and runs the test.
-///
-/// Only the current thread enters the new network namespace. Processes that it starts afterwards inherit it.
+/// Only the current thread enters the new network namespace. Processes that it starts afterwards inherit the namespace.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
     let section = children::section("preparing chaos");
@@ -163,7 +161,6 @@ fn new_network() -> Result<()> {
 struct Supervised {
     postgres: Postgres,
     s3: S3,
-    /// Folder with the servers' pid files.
     folder: Folder,
 }
 
@@ -198,7 +195,7 @@ impl Supervised {
             if children::interrupted().is_some() {
                 bail!("interrupted");
             }
-            // Without short-circuiting, so that both servers are checked.
+            // `|` instead of `||`, so that both servers are checked.
             if self.postgres.revive()? | self.s3.revive()? {
                 self.write_pids()?;
             }

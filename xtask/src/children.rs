@@ -58,7 +58,6 @@ pub(crate) struct Section {
 }
 
 impl Section {
-    /// Prints how long the section took.
     pub(crate) fn done(self) {
         println!("-- {}: {}", self.title, seconds(self.started.elapsed()));
     }
@@ -99,7 +98,6 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8_lossy(&output_bytes(command)?).into_owned())
 }
 
-/// Returns the standard output of `command` as bytes; fails unless it succeeds.
 pub(crate) fn output_bytes(command: &mut Command) -> Result<Vec<u8>> {
     let output = any_output(command)?;
     let stderr = String::from_utf8_lossy(&output.stderr);

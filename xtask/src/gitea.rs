@@ -153,7 +153,6 @@ impl Gitea {
         &self.token
     }
 
-    /// Returns an API client with all permissions.
     pub(crate) fn client(&self) -> Client {
         Client::new(self.address).with_authorization(format!("token {}", self.token))
     }

@@ -48,7 +48,6 @@ pub(crate) fn modules(scripts: &Path) -> Result<Modules> {
     Ok(Modules { folder, packages })
 }
 
-/// Returns the direct dependencies with their versions.
 fn packages(file: &Path) -> Result<String> {
     let text =
         fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
@@ -62,7 +61,6 @@ fn packages(file: &Path) -> Result<String> {
     Ok(named.collect::<Vec<_>>().join(", "))
 }
 
-/// Returns the path of Node.js or npm.
 pub(crate) fn program(name: &str) -> Result<PathBuf> {
     paths::program(name).with_context(|| {
         format!(

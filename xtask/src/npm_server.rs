@@ -17,7 +17,6 @@ pub(crate) struct NpmServer {
     _server: Server,
     _folder: Folder,
     pub(crate) port: u16,
-    /// Packages with their versions.
     pub(crate) packages: String,
 }
 

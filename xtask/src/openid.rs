@@ -4,7 +4,6 @@ use anyhow::Result;
 
 use crate::npm_server::NpmServer;
 
-/// A running provider, which is stopped when this is dropped.
 pub(crate) struct OpenId(NpmServer);
 
 impl OpenId {

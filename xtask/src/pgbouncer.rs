@@ -32,7 +32,6 @@ pub(crate) struct PgBouncer {
 }
 
 impl PgBouncer {
-    /// Starts PgBouncer, and installs it if necessary.
     pub(crate) fn start(postgres: &Postgres) -> Result<Self> {
         let program = tools::debian_program(&PGBOUNCER)?;
         let folder = Folder::new("aeterna-test-pgbouncer-")?;

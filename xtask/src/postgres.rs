@@ -44,7 +44,6 @@ pub(crate) struct Postgres {
 }
 
 impl Postgres {
-    /// Starts a new, empty cluster, and installs PostgreSQL if necessary.
     pub(crate) fn start() -> Result<Self> {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST), None)
     }
@@ -54,7 +53,6 @@ impl Postgres {
         Self::start_as(address, network, Vec::new())
     }
 
-    /// Starts a cluster on loopback with further settings as `NAME=VALUE`.
     pub(crate) fn start_with(settings: Vec<String>) -> Result<Self> {
         Self::start_as(IpAddr::V4(Ipv4Addr::LOCALHOST), None, settings)
     }
@@ -208,7 +206,6 @@ impl Postgres {
             .with_context(|| format!("cannot give {} to {}", path.display(), user.name))
     }
 
-    /// Starts the server with new data on a free port.
     fn start_first(&mut self, account: Option<&User>, password: String) -> Result<()> {
         let ip = self.address.ip();
         let (port, running) = attempt(PORTS_TRIED, || {

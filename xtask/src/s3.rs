@@ -47,12 +47,10 @@ struct Keys {
 }
 
 impl S3 {
-    /// Starts an empty server, and installs SeaweedFS if necessary.
     pub(crate) fn start() -> Result<Self> {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST))
     }
 
-    /// Starts an empty server that listens on `address`.
     pub(crate) fn start_at(address: IpAddr) -> Result<Self> {
         let program = program()?;
         // SeaweedFS ignores SIGTERM for 20 s, and its data is deleted anyway.

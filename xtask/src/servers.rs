@@ -47,7 +47,6 @@ impl Server {
         running.stop(signal, STOP_DEADLINE)
     }
 
-    /// Returns whether the server was started and has exited.
     pub(crate) fn has_ended(&mut self) -> Result<bool> {
         self.running.as_mut().map_or(Ok(false), Running::has_ended)
     }

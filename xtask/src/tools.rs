@@ -103,7 +103,6 @@ pub(crate) fn python_packages(name: &str, requirements: &[&str]) -> Result<(Path
     Ok((python_with_pip()?, folder))
 }
 
-/// Installs packages with pip into a new folder.
 fn install_pypi(folder: &Path, arguments: &[&str]) -> Result<()> {
     println!("installing {} from PyPI", arguments.last().unwrap_or(&""));
     // Installs into a temporary folder, so that an interrupted run does not leave an incomplete tool under the final

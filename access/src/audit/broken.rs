@@ -102,12 +102,11 @@ fn missing(f: &mut fmt::Formatter<'_>, first: u64, last: u64) -> fmt::Result {
     }
 }
 
-/// A fault in a tenant's audit log.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct BrokenLog {
     pub tenant: String,
     pub reason: BrokenChain,
-    /// Number and time of the record at the fault; `None` if it has no time.
+    /// Number and time of the faulty record; `None` if its time is unknown.
     pub found: Option<(u64, OffsetDateTime)>,
     /// Number and time of the last record that is certainly intact.
     pub intact: Option<(u64, OffsetDateTime)>,

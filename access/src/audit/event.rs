@@ -15,7 +15,6 @@ const MAX_DETAIL: usize = 50_000;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditEvent {
-    /// Tenant in whose chain the event is recorded.
     pub tenant: String,
     /// Time of the event, to the millisecond.
     #[serde(with = "time::serde::rfc3339")]
@@ -58,7 +57,6 @@ impl AuditEvent {
         }
     }
 
-    /// Creates the event of a decision, with the caller's roles, groups and scopes.
     pub fn decision(
         caller: &Caller,
         action: Action,

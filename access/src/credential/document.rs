@@ -1,5 +1,5 @@
-//! Storage of the encrypted document with all credentials. Each change writes a complete document under the next
-//! number.
+//! Storage of the encrypted document that holds all credentials. Each change writes a complete new document, numbered
+//! one higher than the last.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Write};

@@ -1,4 +1,4 @@
-//! Kinds of credentials, and the locations of their secrets.
+//! Kinds of credentials (password, SSH key, GitHub App, OAuth), and where the secret of each is kept.
 
 use std::fmt;
 
@@ -52,9 +52,7 @@ pub(super) struct SharedToken {
 pub struct NewCredential {
     pub prefix: Prefix,
     pub kind: Kind,
-    /// The secret, or a reference to it.
     pub secret: SecretLocation,
-    /// Whether the credential may be sent over `http://`.
     #[serde(default)]
     pub allow_http: bool,
     /// Expiry of the secret; `None` if unknown.

@@ -45,7 +45,7 @@ enum TokenState {
 }
 
 impl IdentityStore {
-    /// Returns the access token of a credential, and exchanges the refresh token if necessary.
+    /// Exchanges the refresh token first, unless a node has stored a valid access token.
     pub(super) async fn access_token(&self, id: Uuid) -> Result<Secret, String> {
         for _ in 0..MAX_POLLS {
             match self.claim(id).await.map_err(|error| error.to_string())? {

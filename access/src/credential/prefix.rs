@@ -14,7 +14,6 @@ const ENCODED: &AsciiSet = &CONTROLS.add(b' ').add(b'%').add(b'/').add(b'?').add
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
     Https,
-    /// `http://`, which is not encrypted.
     Http,
     /// `ssh://`, or `user@host:path`.
     Ssh,

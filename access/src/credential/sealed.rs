@@ -43,7 +43,6 @@ pub(super) enum SealingKeyError {
         "a key has {0} bytes; it needs at least {MIN_KEY_BYTES}, such as from `openssl rand -hex 32`"
     )]
     Short(usize),
-    /// The file has more than `MAX_KEYS` keys.
     #[error("it has more than {MAX_KEYS} keys")]
     TooMany,
     #[error("the cryptography library failed")]
@@ -93,7 +92,7 @@ impl SealingKeys {
         Ok([MAGIC.as_slice(), &key.id, nonce.as_ref(), &text].concat())
     }
 
-    /// Returns whether the first key encrypted the bytes.
+    /// Returns whether the bytes were encrypted with the first (newest) key.
     pub(super) fn is_of_first_key(&self, bytes: &[u8]) -> bool {
         let id = bytes.get(MAGIC.len()..MAGIC.len() + KEY_ID);
         self.0.first().is_some_and(|key| id == Some(key.id.as_slice()))

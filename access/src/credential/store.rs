@@ -27,7 +27,6 @@ use crate::token::Secret;
 const MAX_CREDENTIALS: usize = 10_000;
 /// How long fetches reuse the cached document. Many fetches begin at the same time.
 const CACHE_TTL: Duration = Duration::from_secs(2);
-/// Interval between checks whether the Vault token has to be renewed.
 const RENEW_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum number of attempts to write a change that conflicts with writes of other nodes.
 const ATTEMPTS: usize = 16;

@@ -68,7 +68,6 @@ impl Provider {
         Ok((url, sign_in))
     }
 
-    /// Finishes a sign-in: checks the callback and exchanges its code for tokens.
     pub async fn finish_browser_sign_in(
         &self,
         sign_in: &BrowserSignIn,

@@ -52,7 +52,7 @@ impl Settings {
     }
 }
 
-/// Returns false only if `email_verified` is explicitly false. Some providers omit the claim, and some send it as a
+/// A token without `email_verified` counts as verified, because some providers omit the claim. Others send it as a
 /// string.
 fn email_is_verified(claims: &Claims) -> bool {
     match claims.get("email_verified") {
@@ -61,7 +61,7 @@ fn email_is_verified(claims: &Claims) -> bool {
     }
 }
 
-/// Finds a claim by its name, or by its path with dots.
+/// `name` is the claim's own name, or a path into nested claims such as `realm_access.roles`.
 pub(super) fn find<'a>(claims: &'a Claims, name: &str) -> Option<&'a Value> {
     let found = claims.get(name).or_else(|| {
         let (outer, inner) = name.split_once('.')?;

@@ -25,9 +25,9 @@ const MAX_USER_CODE: usize = 64;
 /// State of a pending sign-in. It is serialised with its secret, so that any node can poll.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct DeviceSignIn {
-    /// Page on which the person confirms the sign-in.
+    /// The person enters `user_code` on this page.
     pub verification_uri: Url,
-    /// The same page with the code filled in.
+    /// `verification_uri` with the code filled in.
     pub verification_uri_complete: Option<Url>,
     /// Code that the person compares or types.
     pub user_code: String,
@@ -35,7 +35,7 @@ pub struct DeviceSignIn {
     pub ends_at: OffsetDateTime,
     #[serde(serialize_with = "Secret::serialize_exposed")]
     device_code: Secret,
-    /// Polling interval in seconds.
+    /// Seconds between two polls.
     interval: u64,
 }
 

@@ -20,7 +20,6 @@ const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
 const BASIC: (&str, ClientAuthentication) = ("client_secret_basic", ClientAuthentication::Basic);
 const POST: (&str, ClientAuthentication) = ("client_secret_post", ClientAuthentication::Post);
 
-/// The fields of the discovery document that are used.
 #[derive(Debug, Deserialize)]
 pub(super) struct Endpoints {
     issuer: String,

@@ -1,4 +1,4 @@
-//! Configuration of the provider.
+//! Settings for the OpenID Connect provider: client, claims and roles, with their validation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -10,9 +10,7 @@ use url::Url;
 use crate::network::AddressPolicy;
 use crate::token::Secret;
 
-/// Default of [`Settings::key_refresh_interval`].
 pub const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
-/// Default of [`Settings::clock_skew`].
 pub const CLOCK_SKEW: Duration = Duration::from_secs(60);
 /// Upper limit of the clock skew. A larger skew would keep expired tokens valid for too long.
 pub const MAX_CLOCK_SKEW: Duration = Duration::from_secs(300);
@@ -107,7 +105,7 @@ impl Default for ClaimNames {
 }
 
 impl Settings {
-    /// Returns the default settings of a public client.
+    /// Returns the defaults, which have no client secret.
     pub fn new(issuer: impl Into<String>, client_id: impl Into<String>) -> Self {
         Self {
             issuer: issuer.into(),

@@ -205,7 +205,6 @@ mod tests {
     use super::super::testing::{DISCOVERY, FakeProvider, KEYS, TOKENS};
     use super::*;
 
-    /// Returns expired tokens with a refresh token.
     fn tokens(fake: &FakeProvider) -> Tokens {
         serde_json::from_value(json!({
             "id_token": fake.token("ann"), "expires_at": 0, "refresh_token": "r1", "subject": "ann",

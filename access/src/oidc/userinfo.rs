@@ -52,7 +52,6 @@ mod tests {
     use super::super::testing::{FakeProvider, TOKENS, USERINFO, now};
     use super::*;
 
-    /// Returns the tokens of an expired sign-in.
     fn expired(fake: &FakeProvider) -> Tokens {
         let mut claims = fake.claims("ann");
         claims.insert("exp".to_owned(), json!(now() - 3600));

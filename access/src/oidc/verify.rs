@@ -1,4 +1,4 @@
-//! Validation of the provider's tokens.
+//! Validation of ID and access tokens: signature, issuer, audience and expiry.
 
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Validation, decode, decode_header};

@@ -10,7 +10,8 @@ use uuid::Uuid;
 use super::resource::RepositoryAttributes;
 use super::sets::Membership;
 
-/// The attributes of a repository that a policy reads, as bits. Attributes with fewer distinct values come first.
+/// Bit set of the repository attributes that a policy reads. Attributes with fewer distinct values have lower bits, so
+/// layers that read only those are sorted first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Reads(u16);
 

@@ -1,4 +1,4 @@
-//! Decisions and their explanations.
+//! The result of an authorization check, and its explanation for users.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -31,7 +31,6 @@ pub enum Reason {
     NotPermitted(Arc<[String]>),
     /// The caller's token lacks this scope.
     OutOfScope(Scope),
-    /// The action does not apply to this kind of resource.
     WrongResource(ResourceKind),
     /// Evaluation failed as a whole.
     Failed,

@@ -25,7 +25,7 @@ pub(super) const STACK_BYTES: usize = 32 * 1024 * 1024;
 
 #[derive(Debug)]
 pub(super) struct Documents {
-    /// The policies. The id of each is its position: `document:line:column`.
+    /// The id of each policy is its position: `document:line:column`.
     pub(super) policies: Vec<Policy>,
     pub(super) warnings: Vec<Finding>,
     /// Values that cannot occur, with the warnings about them.
@@ -35,7 +35,6 @@ pub(super) struct Documents {
 }
 
 impl Documents {
-    /// Parses documents by id, and validates them strictly against the schema.
     pub(super) fn read(texts: &BTreeMap<String, String>) -> Result<Self, PolicyError> {
         if texts.len() > MAX_DOCUMENTS {
             return Err(PolicyError::TooManyDocuments(texts.len()));

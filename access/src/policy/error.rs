@@ -62,7 +62,6 @@ impl fmt::Display for Finding {
 }
 
 impl Finding {
-    /// Converts Cedar's report about a document.
     pub(super) fn new(document: &str, text: &str, report: DetailedError) -> Self {
         let label = report.source_locations.first();
         let (line, column) = position(text, label.map_or(0, |label| label.loc.start));

@@ -27,7 +27,7 @@ pub(super) struct ActionPolicies {
 pub(super) struct Layer {
     pub(super) subject: Subject,
     pub(super) view: AttributeView,
-    /// The strongest outcome that the layer can have.
+    /// The greatest [`Outcome`] that the layer's policies can produce.
     pub(super) strongest: Outcome,
     policies: PolicySet,
     /// The name under which explanations refer to each policy.
@@ -44,7 +44,7 @@ pub(super) enum Subject {
     Group(String),
 }
 
-/// Result of evaluating policies. If several are evaluated, the greatest outcome prevails.
+/// Result of evaluating policies. Of several outcomes, the greatest counts: a `forbid` overrides a `permit`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Outcome {
     Silent,

@@ -30,7 +30,6 @@ pub enum Holder {
     Group(String),
 }
 
-/// Extent to which an action is allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permission {
     None,
@@ -41,7 +40,6 @@ pub enum Permission {
     All,
 }
 
-/// A permission that differs between two sets of policies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PermissionChange {
     pub holder: Holder,

@@ -42,9 +42,8 @@ use crate::caller::Caller;
 
 /// Entities, attributes and actions for policies, in Cedar's schema language.
 pub const SCHEMA: &str = include_str!("../../../policies/schema.cedarschema");
-/// Policies of a new installation.
+/// Policies that a new installation starts with.
 pub const DEFAULT_POLICIES: &str = include_str!("../../../policies/default.cedar");
-/// Id of the document with the policies of a new installation.
 pub const DEFAULT_DOCUMENT: &str = "default.cedar";
 /// Maximum number of distinct errors that are reported for one set of visible repositories.
 const MAX_ERRORS: usize = 16;
@@ -62,7 +61,6 @@ pub struct PolicyEvaluator {
     sets_revision: Option<u128>,
 }
 
-/// The repositories on which a caller may perform an action.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VisibleRepositories {
     /// Ids of the repositories, in the order of the input.
@@ -153,7 +151,6 @@ impl PolicyEvaluator {
         if new.is_empty() { Ok(()) } else { Err(documents::invalid(new)) }
     }
 
-    /// Decides whether a caller may perform an action on a resource.
     pub fn decide(&self, caller: &Caller, action: Action, resource: &Resource<'_>) -> Decision {
         if let Some(reason) = refusal(caller, action, resource.kind()) {
             return Decision::denied(action, reason);

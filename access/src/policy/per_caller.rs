@@ -6,7 +6,8 @@ use crate::caller::Caller;
 
 const MAX_CALLERS: usize = 1024;
 
-/// A cached value for each caller. `B` is the basis: the other inputs of the value, whose change invalidates it.
+/// Caches one value for each caller. `B`, the basis, holds all other inputs of the value: when it changes, the value is
+/// computed again.
 pub struct PerCaller<B, V>(Mutex<HashMap<Caller, (B, V)>>);
 
 impl<B: PartialEq, V: Clone> PerCaller<B, V> {

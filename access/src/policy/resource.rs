@@ -34,10 +34,9 @@ pub struct RepositoryAttributes<'a> {
     pub default_branch: &'a str,
 }
 
-/// A request for a repository as policies see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestAttributes<'a> {
-    /// Id; `None` while the request is being created.
+    /// `None` while the request is being created.
     pub id: Option<Uuid>,
     pub tenant: &'a str,
     pub url: &'a str,

@@ -14,7 +14,6 @@ use super::resource::Resource;
 use crate::action::Action;
 use crate::caller::Caller;
 
-/// Maximum number of cached verdicts per caller.
 const MAX_VERDICTS: usize = 512;
 
 /// Verdicts for recent callers under one set of policies. The cache needs no invalidation, because a set of policies
@@ -75,7 +74,6 @@ impl VerdictCache {
 }
 
 impl CachedCaller {
-    /// Returns the cached verdict, or evaluates and caches it.
     pub(super) fn verdict(
         &self,
         key: VerdictKey,

@@ -6,7 +6,6 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serializer};
 use zeroize::Zeroizing;
 
-/// Random bytes of a generated secret.
 pub(crate) const SECRET_BYTES: usize = 32;
 
 /// A string without `Display`, whose `Debug` output is redacted and whose memory is overwritten when it is dropped.

@@ -56,7 +56,6 @@ async fn authorize(provider: &Provider, name: &str) -> (BrowserSignIn, Callback)
     (sign_in, serde_json::from_value(serde_json::json!(query)).unwrap())
 }
 
-/// Creates a client that ignores proxy settings of the environment.
 fn client() -> reqwest::Client {
     reqwest::Client::builder().no_proxy().build().unwrap()
 }

@@ -40,7 +40,6 @@ struct Searches {
     some_ms: f64,
 }
 
-/// Measures, and writes the table in `docs/benchmarks.md`.
 pub(super) fn run() -> Result<()> {
     let section = children::section("bench: access control");
     let root = paths::workspace()?;

@@ -120,7 +120,6 @@ fn serve(options: &Options, suite: &Suite, folder: &Path) -> Result<Aeterna> {
     Ok(server)
 }
 
-/// Returns the costs of a task with the tools and with grep.
 fn replay(task: &Task, client: &Client, tree: &Path, transcript: bool) -> Result<[Cost; 2]> {
     let show = |call: String, output: String| {
         if transcript {
@@ -172,7 +171,6 @@ fn shell(tree: &Path, command: &str) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Returns a Markdown table, and a summary of how often the tools cost less than grep.
 fn table(rows: &[(&Task, [Cost; 2])]) -> String {
     let line = |repository: &str, question: &str, [tools, grep]: [Cost; 2]| {
         let share = (100 * tools.characters + grep.characters / 2) / grep.characters.max(1);

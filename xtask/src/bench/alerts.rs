@@ -45,7 +45,6 @@ struct Measured {
     cpu: f64,
 }
 
-/// Measures, and writes the table in `docs/benchmarks.md`.
 pub(super) fn run(options: &Options) -> Result<()> {
     let section = children::section("bench: alerts");
     let (binary, root) = (aeterna::binary(options.aeterna.as_deref())?, paths::workspace()?);

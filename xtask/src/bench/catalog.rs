@@ -54,7 +54,6 @@ struct Jobs {
     most: u64,
 }
 
-/// Measures, and writes the tables in `docs/benchmarks.md`.
 pub(super) fn run() -> Result<()> {
     let section = children::section("bench: catalog");
     let root = paths::workspace()?;

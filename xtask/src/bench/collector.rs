@@ -42,7 +42,6 @@ impl Collector {
     }
 }
 
-/// Handles the requests of a connection until it is closed.
 fn serve(stream: &TcpStream, all: &AtomicU64) -> Result<()> {
     let mut reader = BufReader::new(stream);
     while let Some(length) = length_of_request(&mut reader)? {

@@ -19,7 +19,6 @@ const STACK: usize = 512 << 10;
 /// Requests a first page from a server.
 pub(super) type Ask<'a> = &'a (dyn Fn(&Client, &Pattern) -> Result<Answer> + Sync);
 
-/// Measures a server with different numbers of concurrent clients.
 pub(super) fn measure(
     engine: &str,
     address: SocketAddr,
@@ -82,7 +81,6 @@ fn run_clients(
     })
 }
 
-/// Returns Zoekt's measurements, keyed by the number of clients.
 pub(super) fn of_zoekt(rows: &[Throughput]) -> BTreeMap<usize, &Throughput> {
     let zoekt = rows.iter().filter(|row| row.engine == "Zoekt");
     zoekt.map(|row| (row.clients, row)).collect()

@@ -33,7 +33,6 @@ pub(crate) struct Corpus {
     pub(crate) bytes: u64,
 }
 
-/// Options that select the corpus.
 #[derive(clap::Args)]
 pub(crate) struct Source {
     /// A folder to index instead of Debian's linux-source-6.1

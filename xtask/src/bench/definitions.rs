@@ -82,7 +82,6 @@ pub(crate) struct Options {
     missing: Option<String>,
 }
 
-/// One line of ctags' output.
 #[derive(Deserialize)]
 struct Tag {
     name: String,
@@ -105,7 +104,6 @@ struct Compared {
 /// Names of the definitions in each file.
 type Names = HashMap<String, HashSet<String>>;
 
-/// Compares, and prints a table for `docs/languages.md`.
 pub(super) fn run(options: &Options) -> Result<()> {
     let binary = aeterna::binary(options.aeterna.as_deref())?;
     let data = paths::cache()?.join("bench/definitions");

@@ -31,7 +31,7 @@ const WORD: &str = "needleofabench";
 /// Poll intervals: while waiting for one change, and while waiting for all repositories, which is costlier to check.
 const POLL_INTERVAL: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
 const DEADLINE: Duration = Duration::from_secs(3600);
-/// Every sync fetches a repository again until its last push is this old.
+/// The server fetches a repository at every sync until its last push is this old, so the idle round has to wait.
 const SETTLED: Duration = Duration::from_secs(25);
 
 #[derive(clap::Args)]
@@ -59,7 +59,6 @@ struct Bench {
     client: Client,
 }
 
-/// Measures, and writes the table in `docs/benchmarks.md`.
 pub(super) fn run(options: &Options) -> Result<()> {
     let section = children::section("bench: forge");
     let binary = aeterna::binary(options.aeterna.as_deref())?;

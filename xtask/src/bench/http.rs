@@ -29,12 +29,10 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    /// Parses the body as JSON. Fails on an error status.
     pub(crate) fn json(&self) -> Result<serde_json::Value> {
         self.read()
     }
 
-    /// Deserialises the body into `T`. Fails on an error status.
     pub(crate) fn read<T: DeserializeOwned>(&self) -> Result<T> {
         if !(200..300).contains(&self.status) {
             bail!("status {}: {}", self.status, String::from_utf8_lossy(&self.body));

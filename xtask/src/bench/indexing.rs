@@ -19,7 +19,6 @@ const DEADLINE: Duration = Duration::from_secs(3600);
 /// Folders in the server's data that contain git mirrors instead of the index.
 const MIRRORS: [&str; 1] = ["repositories"];
 
-/// Creates every engine's index of the corpus, one after another.
 pub(super) fn measure(bench: &Bench<'_>, run: &mut Run) -> Result<()> {
     let corpus = &bench.corpus;
     warm_page_cache(&corpus.tree, &corpus.git_dir)?;
@@ -120,7 +119,6 @@ pub(super) fn sizes(data: &Path) -> Result<(u64, BTreeMap<String, u64>)> {
     Ok((index, beside))
 }
 
-/// Creates an empty folder, and deletes existing content.
 pub(super) fn empty(folder: &Path) -> Result<()> {
     if folder.exists() {
         fs::remove_dir_all(folder)

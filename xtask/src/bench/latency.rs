@@ -68,8 +68,8 @@ pub(crate) struct Figures {
     pub(crate) answers: Answers,
 }
 
-/// Sends all searches, those for first pages `repetitions` times, and keeps the times of the fastest pass. The engines
-/// take turns, so that other load on the machine affects all of them.
+/// Measures all sets of patterns. First pages are measured `repetitions` times, and the fastest pass counts. The
+/// engines take turns, so that other load on the machine affects all of them.
 pub(crate) fn measure(
     engines: &mut [&mut dyn Engine],
     sets: &Sets,

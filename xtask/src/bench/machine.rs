@@ -31,9 +31,8 @@ pub(crate) fn describe(ripgrep: &Ripgrep, aeterna: Option<(&Path, Origin)>) -> R
 
 #[derive(Clone, Copy)]
 pub(crate) enum Origin {
-    /// Built from the current commit.
     Built,
-    /// Given by the user, from an unknown commit.
+    /// Passed with `--aeterna`; its commit is unknown.
     Given,
 }
 

@@ -87,7 +87,6 @@ pub(crate) fn usage_of(command: &Command, folder: &Path) -> Result<Usage> {
     Ok(usage)
 }
 
-/// Resources of a running process.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ProcessState {
     /// Anonymous memory in bytes, such as heap and stacks, without the page cache.

@@ -53,7 +53,6 @@ use self::patterns::Sampler;
 use self::results::{CorpusFacts, Kept, Run, Serving};
 use crate::{children, paths};
 
-/// What `cargo xtask bench` takes.
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Options {
@@ -99,7 +98,6 @@ enum Instead {
     Web(web::Options),
 }
 
-/// What is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Part {
     /// Time, memory and size of making an index
@@ -135,7 +133,7 @@ pub(crate) struct Measure {
     /// Measure only these parts, and take the others' figures from the last run
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Part>,
-    /// Search the indexes of the last run instead of making new ones (figures of indexing are then its)
+    /// Search the last run's indexes, and keep its figures for indexing
     #[arg(long)]
     reuse: bool,
     /// How many literals are sampled from the corpus
@@ -144,18 +142,17 @@ pub(crate) struct Measure {
     /// How many regexes are searched for
     #[arg(long, default_value_t = 100)]
     regexes: usize,
-    /// What the random choices begin with: the same seed asks the same questions
+    /// Random seed; the same seed gives the same patterns
     #[arg(long, default_value_t = 61)]
     seed: u64,
-    /// How often first pages are measured; the better time counts
+    /// Number of passes over the first pages; the fastest counts
     #[arg(long, default_value_t = 2)]
     repetitions: usize,
-    /// How many times the corpus the largest generated one is
+    /// Size of the largest generated corpus, as a multiple of the corpus
     #[arg(long, default_value_t = 10)]
     times: usize,
 }
 
-/// Data that several parts use.
 struct Bench<'a> {
     options: &'a Measure,
     corpus: Corpus,
@@ -166,7 +163,6 @@ struct Bench<'a> {
     zoekt: bool,
 }
 
-/// Runs the measurements, or the given subcommand.
 pub(crate) fn run(options: &Options) -> Result<()> {
     match &options.instead {
         Some(Instead::Report) => {
@@ -371,7 +367,6 @@ impl Bench<'_> {
         aeterna.map_or(Ok(()), Aeterna::stop)
     }
 
-    /// Measures concurrent clients on each server in turn.
     fn throughput(
         &self,
         sets: Sets,

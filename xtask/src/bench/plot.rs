@@ -13,7 +13,6 @@ const RIGHT: f64 = 40.0;
 const LOWEST: f64 = 0.1;
 const HIGHEST: f64 = 100_000.0;
 
-/// Plots the latencies of all engines, with one line per table row.
 pub(super) fn latencies(rows: &[Latency]) -> String {
     let mut rows: Vec<&Latency> = rows.iter().collect();
     rows.sort_by(|a, b| (&a.set, &a.want, &a.engine).cmp(&(&b.set, &b.want, &b.engine)));

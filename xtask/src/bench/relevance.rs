@@ -89,7 +89,6 @@ struct Document {
     path: String,
 }
 
-/// Sends every query and adds the results to the report.
 pub(super) fn run(options: &Options) -> Result<()> {
     let file = paths::workspace()?.join(options.set.pairs());
     let text = fs::read_to_string(&file)

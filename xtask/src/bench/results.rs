@@ -15,7 +15,6 @@ use super::relevance::Set;
 pub(crate) struct Run {
     pub(crate) machine: Machine,
     pub(crate) corpus: CorpusFacts,
-    /// Command line of each program.
     pub(crate) commands: Vec<(String, String)>,
     pub(crate) indexing: Vec<Indexing>,
     pub(crate) serving: Vec<Serving>,
@@ -42,7 +41,6 @@ pub(crate) struct Machine {
     pub(crate) memory: u64,
     pub(crate) system: String,
     pub(crate) kernel: String,
-    /// Programs and their versions.
     pub(crate) versions: Vec<(String, String)>,
 }
 
@@ -77,7 +75,6 @@ pub(crate) struct Serving {
     pub(crate) searched: Option<ProcessState>,
 }
 
-/// One engine's times for one set of patterns.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Latency {
     pub(crate) engine: String,

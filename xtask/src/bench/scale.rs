@@ -74,7 +74,6 @@ impl<'a> Growing<'a> {
         Ok(())
     }
 
-    /// Measures search latency, and the server's resource usage so far.
     pub(super) fn point(&mut self, times: usize) -> Result<Scale> {
         // Merges in the background would slow down the searches.
         self.server.wait_until_idle(DEADLINE)?;

@@ -58,7 +58,6 @@ struct Measured {
     cpu: f64,
 }
 
-/// Measures, and writes the table in `docs/benchmarks.md`.
 pub(super) fn run(options: &Options) -> Result<()> {
     let section = children::section("bench: traces");
     let corpus = Corpus::prepare(&options.source)?;
@@ -119,7 +118,7 @@ fn start(
     started.collect()
 }
 
-/// Requests the first page of each literal.
+/// Requests the first page of each literal. The times are only recorded if `counts` is true.
 fn ask(one: &mut Measured, literals: &[Pattern], counts: bool) -> Result<()> {
     let before = one.server.state()?.cpu;
     let mut times = Vec::with_capacity(literals.len());

@@ -30,7 +30,6 @@ pub(super) struct Contents {
 pub(super) struct Added(Vec<(String, Instant)>);
 
 impl Contents {
-    /// Creates repositories in a folder, and adds them to a cluster.
     pub(super) fn fill(world: &World, folder: PathBuf) -> Result<Self> {
         let repositories = Repositories::new(folder.clone())?;
         world.fill(repositories.permanent())?;
@@ -185,7 +184,6 @@ fn path(name: &str) -> String {
     format!("/api/v1/repos/{}", name.replace('/', "%2F"))
 }
 
-/// Removes a repository, if the catalog has it.
 fn remove(world: &World, name: &str) -> Result<()> {
     let removed = client(world).delete(&path(name))?;
     if !matches!(removed.status, 204 | 404) {
@@ -194,7 +192,6 @@ fn remove(world: &World, name: &str) -> Result<()> {
     Ok(())
 }
 
-/// Returns whether the file of an added repository can be found.
 fn finds(client: &Client, name: &str) -> Result<bool> {
     Ok(!search(client, &format!("repo:{name} word"))?.files.is_empty())
 }

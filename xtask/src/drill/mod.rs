@@ -56,7 +56,6 @@ struct Outcome {
 /// One scenario: destroys a store, restores it, and checks the cluster's content.
 type Scenario = fn(&mut Drill) -> Result<Outcome>;
 
-/// Starts a cluster, and destroys and restores parts of it.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
     let program = match &options.program {

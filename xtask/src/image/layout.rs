@@ -70,7 +70,6 @@ pub(super) fn image(files: &Files, config: &Config<'_>, tag: &str) -> Result<Vec
     Ok(archive.0.into_inner()?)
 }
 
-/// Blobs by their digests.
 #[derive(Default)]
 struct Blobs(BTreeMap<String, Vec<u8>>);
 

@@ -34,7 +34,6 @@ pub(crate) struct Options {
     program: Option<PathBuf>,
 }
 
-/// Writes the image, and its bill of materials beside it.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
     let program = aeterna::binary(options.program.as_deref())?;

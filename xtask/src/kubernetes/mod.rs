@@ -14,7 +14,7 @@ use self::release::Release;
 use self::searches::while_searching;
 use crate::children;
 
-/// Number of nodes before and after the cluster grows.
+/// Number of nodes before the cluster grows, and after it has shrunk again.
 const NODES: usize = 3;
 const MORE_NODES: usize = 5;
 

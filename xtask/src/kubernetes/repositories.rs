@@ -42,12 +42,10 @@ impl Repositories {
         Ok(Self { name: name.to_owned(), files })
     }
 
-    /// Returns the repositories' names on the server.
     pub(super) fn names() -> impl Iterator<Item = String> {
         (0..COUNT).map(|number| format!("acme/number{number}"))
     }
 
-    /// Returns the repositories' paths in the pods.
     pub(super) fn paths() -> impl Iterator<Item = String> {
         Self::names().map(|name| format!("{FOLDER}/{name}"))
     }
@@ -80,7 +78,6 @@ fn key(number: usize) -> String {
     format!("file{number}")
 }
 
-/// Reads a file, or all files of a folder.
 fn read(from: &PathBuf, to: &str, files: &mut Vec<(String, Vec<u8>)>) -> Result<()> {
     if from.is_file() {
         files.push((to.to_owned(), fs::read(from)?));

@@ -44,7 +44,7 @@ pub(super) fn while_searching(release: &Release, work: impl FnOnce() -> Result<(
     eventually(|| search_completely(release))
 }
 
-/// Waits for a run of complete searches that is long enough to show that no proxy still routes to a lost pod.
+/// Waits until [`SEARCHES`] searches in a row are complete, which shows that no proxy still routes to a lost pod.
 pub(super) fn wait_for_proxies(release: &Release) -> Result<()> {
     eventually(|| (0..SEARCHES).try_for_each(|_| search_completely(release)))
 }

@@ -34,7 +34,6 @@ pub(crate) struct Options {
     is_tried: bool,
 }
 
-/// Builds the packages, and a list of their checksums.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let program = match &options.program {
         Some(program) => program.clone(),

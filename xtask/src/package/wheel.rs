@@ -16,7 +16,6 @@ use super::contents::{Contents, DESCRIPTION, HOMEPAGE, LICENSE, SUMMARY, VERSION
 /// The name as normalised for file names. Users install `aeterna-code-search`.
 const NAME: &str = "aeterna_code_search";
 
-/// Returns the wheel's compatibility tag.
 fn tag(contents: &Contents) -> String {
     let (major, minor) = contents.glibc;
     format!("py3-none-manylinux_{major}_{minor}_{}", std::env::consts::ARCH)

@@ -40,7 +40,6 @@ pub(crate) struct Options {
     arguments: Vec<String>,
 }
 
-/// Runs the tests, and fails if one fails, is ignored, or cannot be run.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let started = Instant::now();
     let root = paths::workspace()?;
@@ -113,7 +112,7 @@ fn prepare<T: Send>(
     Ok(prepared)
 }
 
-/// Returns the commands that do not depend on time, with their titles.
+/// Returns the commands that can run at the lowest priority, because they have no deadlines, each with its title.
 fn background_commands(
     root: &Path,
     built: &Artifacts,
@@ -127,7 +126,7 @@ fn background_commands(
     }
     let mut examples = at_lowest_priority("cargo");
     examples.current_dir(root).args(["test", "--doc", "--no-fail-fast"]).args(AS_TESTED);
-    // With another compiler than in the build, cargo would build all libraries again.
+    // If the compiler wrapper differed from that of the build, cargo would compile all libraries again.
     examples.envs(options.check.then_some(WITH_CLIPPY));
     commands.push(("examples in the documentation", examples));
 

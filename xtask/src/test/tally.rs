@@ -12,7 +12,6 @@ use crate::children;
 /// Concurrent runs. Together, they overload the processors, so that tests also experience delays.
 const AT_ONCE: usize = 4;
 
-/// Totals of all test binaries.
 #[derive(Default, Debug, PartialEq)]
 pub(super) struct Tally {
     passed: u64,
@@ -30,7 +29,6 @@ pub(super) struct Captured {
     duration: Duration,
 }
 
-/// Runs the commands one after another.
 pub(super) fn capture_each(commands: Vec<(&'static str, Command)>) -> Vec<Result<Captured>> {
     let capture = |(title, mut command)| {
         let started = Instant::now();
@@ -52,7 +50,8 @@ impl Tally {
         self.ended(command, output.status, failed)
     }
 
-    /// Records a failure, so that the remaining tests still run. Only an interruption is returned.
+    /// Records a failure instead of returning it, so that the remaining tests still run. After a signal, the error is
+    /// returned.
     pub(super) fn note(&mut self, outcome: Result<()>) -> Result<()> {
         match outcome {
             Err(error) if children::interrupted().is_none() => {
@@ -113,8 +112,8 @@ impl Tally {
         })
     }
 
-    /// Records the end of a run. If it failed although no test did, it counts as broken. `failed` is the number of
-    /// failed tests before the run.
+    /// Records a command that failed without a failed test, such as by a crash. `failed` is the number of failed tests
+    /// before the command ran.
     fn ended(&mut self, command: &Command, status: ExitStatus, failed: u64) -> Result<()> {
         if self.failed > failed && children::interrupted().is_none() {
             return Ok(());

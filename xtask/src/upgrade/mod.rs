@@ -47,7 +47,6 @@ struct Rehearsal<'a> {
     is_new: [bool; SIZE.nodes],
 }
 
-/// Builds both programs, and upgrades a cluster.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
     let section = children::section("building");

@@ -61,7 +61,6 @@ pub(crate) fn search(client: &Client, query: &str) -> Result<Found> {
 }
 
 impl Repositories {
-    /// Creates the permanent repositories.
     pub(crate) fn new(folder: PathBuf) -> Result<Self> {
         if folder.exists() {
             fs::remove_dir_all(&folder)?;

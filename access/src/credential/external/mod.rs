@@ -1,4 +1,5 @@
-//! Secrets that stay in external secret stores.
+//! Clients for secrets that are not copied into the identity store, but read from Vault or AWS Secrets Manager for each
+//! use.
 
 mod aws;
 mod vault;

@@ -24,7 +24,6 @@ fn documents(texts: &[(&str, &str)]) -> BTreeMap<String, String> {
     texts.iter().map(|(id, text)| ((*id).to_owned(), (*text).to_owned())).collect()
 }
 
-/// Returns Ada of the tenant `acme`, with these roles.
 fn ada(roles: &[&str]) -> Caller {
     Caller {
         principal: "ada".to_owned(),

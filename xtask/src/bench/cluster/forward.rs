@@ -10,7 +10,6 @@ use super::world::World;
 use crate::bench::measure::Distribution;
 
 const REPOSITORIES: usize = 40;
-/// Requests per repository and node.
 const ROUNDS: usize = 50;
 /// Rounds that only warm up connections and caches.
 const WARM: usize = 2;

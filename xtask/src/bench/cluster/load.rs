@@ -18,7 +18,6 @@ use crate::bench::measure::Distribution;
 use crate::bench::patterns::Pattern;
 
 pub(super) const PER_SECOND: u32 = 50;
-/// Number of clients, which limits the concurrent searches.
 const CLIENTS: usize = 24;
 /// A run is valid only if it sent at least this share of the planned searches.
 const MIN_SHARE_SENT: f64 = 0.95;
@@ -148,7 +147,6 @@ struct Load<'a> {
     seen: Mutex<Seen>,
 }
 
-/// Sends searches while `work` runs. Returns its result, and statistics of the answers.
 pub(super) fn while_searching<T>(
     rotation: &Rotation,
     expectations: &[Expectation],

@@ -32,7 +32,6 @@ use super::results::Kept;
 use crate::{children, paths};
 
 const NODES: usize = 5;
-/// Number of nodes before the cluster grows.
 const NODES_BEFORE: usize = 3;
 /// Number of patterns that are searched while the cluster changes.
 const LOAD_PATTERNS: usize = 100;
@@ -114,7 +113,6 @@ pub(super) fn run(options: &Options) -> Result<()> {
     report::write(&run)
 }
 
-/// Rewrites the report from the saved results, if there are any.
 pub(super) fn report_again() -> Result<()> {
     let file = results_file()?;
     if file.is_file() { report::write(&ClusterRun::load(&file)?) } else { Ok(()) }

@@ -1,11 +1,11 @@
-//! Results of a run, which are saved as JSON.
+//! The figures of the cluster benchmark. They are saved as JSON, so that a later run can measure only some of them.
 
 use serde::{Deserialize, Serialize};
 
 use crate::bench::measure::Distribution;
 use crate::bench::results::{Kept, Machine};
 
-/// All measurements of clusters. Rows that were not measured are missing.
+/// A measurement that was not run is empty or `None`.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ClusterRun {
     pub(crate) machine: Machine,
@@ -28,7 +28,6 @@ pub(crate) struct Corpus {
     pub(crate) seed: u64,
 }
 
-/// Latencies of one kind of repository request.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Forward {
     /// Method and path.
@@ -39,7 +38,6 @@ pub(crate) struct Forward {
     pub(crate) wrong: Distribution,
 }
 
-/// Results of the same searches on several nodes and on one node.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Scatter {
     pub(crate) nodes: usize,
@@ -132,7 +130,6 @@ pub(crate) struct Rolling {
     pub(crate) served: Served,
 }
 
-/// Results of adding nodes and moving shards to them.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Rebalance {
     pub(crate) from: usize,

@@ -103,7 +103,6 @@ impl World {
         Ok(world)
     }
 
-    /// Starts all nodes, and waits until they serve all shards.
     pub(crate) fn start_all(&mut self) -> Result<()> {
         for number in 0..self.nodes.len() {
             self.start_node(number)?;
@@ -202,7 +201,6 @@ impl World {
         })
     }
 
-    /// Waits until everything is uploaded to cold storage.
     pub(crate) fn uploaded(&self) -> Result<()> {
         self.wait("complete upload", |world| {
             let mut waiting = 0.0;
@@ -266,7 +264,6 @@ impl World {
         repositories(self.running().next().context("no node runs")?)
     }
 
-    /// Returns the shards that node `via` reports, ordered by shard number.
     pub(crate) fn shards(&self, via: usize) -> Result<Vec<Shard>> {
         shards(&self.nodes[via])
     }
@@ -306,7 +303,6 @@ impl World {
         }
     }
 
-    /// Stops the nodes and deletes their folder.
     pub(crate) fn end(mut self) -> Result<()> {
         self.stop_all()?;
         Ok(fs::remove_dir_all(&self.folder)?)
@@ -328,7 +324,6 @@ pub(crate) struct Shard {
     pub(crate) bytes: u64,
 }
 
-/// Returns the shards that `node` reports, ordered by shard number.
 pub(crate) fn shards(node: &Node) -> Result<Vec<Shard>> {
     let list = node.client().get("/api/v1/cluster/shards", &[])?.json()?;
     let list = list["shards"].as_array().context("a list without `shards`")?;

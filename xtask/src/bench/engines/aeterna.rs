@@ -41,7 +41,7 @@ pub(crate) enum Stage {
     Symbols,
 }
 
-/// Returns `given`, or builds the release binary.
+/// Builds the release binary if none is given.
 pub(crate) fn binary(given: Option<&Path>) -> Result<PathBuf> {
     if let Some(path) = given {
         return path.canonicalize().with_context(|| format!("{} is not there", path.display()));
@@ -69,7 +69,6 @@ impl Aeterna {
         })
     }
 
-    /// Starts a server on `data`; `add` can add arguments.
     pub(crate) fn serve_with(
         binary: &Path,
         data: &Path,
@@ -141,7 +140,6 @@ impl Aeterna {
         Ok(sum_of("code_search_repo_indexing_duration_seconds_sum", &answer.body))
     }
 
-    /// Returns all repositories, from all pages of the list.
     pub(crate) fn repositories(&self) -> Result<Vec<Value>> {
         let mut all = Vec::new();
         let mut cursor: Option<String> = None;

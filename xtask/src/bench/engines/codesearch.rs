@@ -26,7 +26,6 @@ fn program(name: &'static str) -> Result<PathBuf> {
     })
 }
 
-/// Indexes `tree` into one file.
 pub(crate) fn index(tree: &Path, index: &Path, scratch: &Path) -> Result<Usage> {
     let mut command = Command::new(program("cindex")?);
     command.args(["-reset"]).arg(tree).env("CSEARCHINDEX", index);

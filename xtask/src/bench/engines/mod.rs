@@ -12,10 +12,8 @@ use anyhow::Result;
 
 use super::patterns::Pattern;
 
-/// Number of files on a first page.
 pub(crate) const PAGE: usize = 50;
 
-/// Which results a search requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Want {
     /// The best `PAGE` files, with the lines around their matches.
@@ -54,7 +52,6 @@ pub(crate) trait Engine {
     /// Returns the supported kinds of results. Patterns with millions of matches use only the first kind.
     fn wants(&self) -> &'static [Want];
 
-    /// Searches, and reads the complete answer.
     fn search(&mut self, pattern: &Pattern, want: Want) -> Result<Found>;
 
     /// Returns how many non-matching files the engine read for a first page, if it reports that.

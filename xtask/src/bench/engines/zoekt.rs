@@ -25,7 +25,6 @@ const START_DEADLINE: Duration = Duration::from_secs(120);
 /// Time limit of a search in nanoseconds, which is how Go writes a `time.Duration` as JSON.
 const WALL_TIME: u64 = 100_000_000_000;
 
-/// Whether definitions are indexed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Symbols {
     Without,

@@ -75,7 +75,6 @@ impl Sample {
     }
 }
 
-/// Runs all measurements, and writes the table in `docs/benchmarks.md`.
 pub(super) fn run(options: &Options) -> Result<()> {
     let binary = aeterna::binary(options.aeterna.as_deref())?;
     let folder = paths::cache()?.join("bench/history");

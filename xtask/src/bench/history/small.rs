@@ -13,7 +13,6 @@ use crate::bench::corpus::git;
 use crate::bench::imports::{FastImport, init_bare, made_once};
 use crate::{children, paths};
 
-/// Number of commits in a small repository.
 pub(super) const COMMITS: usize = 10;
 /// Only this many recent commits of a real repository are used.
 const SOURCE_COMMITS: &str = "--max-count=5000";

@@ -242,7 +242,6 @@ fn text_of(seconds: i64) -> String {
     time.and_then(|time| time.format(&format).ok()).unwrap_or_default()
 }
 
-/// Returns the HMAC-SHA-256 in hexadecimal digits.
 fn signature(secret: &[u8], text: &[u8]) -> String {
     let mut key = [0; BLOCK];
     key[..secret.len().min(BLOCK)].copy_from_slice(&secret[..secret.len().min(BLOCK)]);

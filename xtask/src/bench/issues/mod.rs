@@ -45,7 +45,6 @@ pub(crate) struct Options {
     aeterna: Option<PathBuf>,
 }
 
-/// Measures, and writes the table in `docs/benchmarks.md`.
 pub(super) fn run(options: &Options) -> Result<()> {
     let section = children::section("bench: reading issues");
     let binary = aeterna::binary(options.aeterna.as_deref())?;

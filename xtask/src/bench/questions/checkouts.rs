@@ -14,7 +14,6 @@ use crate::bench::corpus::git;
 use crate::bench::indexing;
 use crate::children;
 
-/// A bare repository to index.
 pub(super) struct Snapshot {
     /// Name on the server, as `owner/name`.
     pub(super) name: String,

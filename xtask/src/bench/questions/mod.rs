@@ -56,7 +56,6 @@ pub(super) struct Options {
     data: Option<PathBuf>,
 }
 
-/// Asks every question in every mode and prints the tables.
 pub(super) fn run(options: &Options) -> Result<()> {
     match &options.repositories {
         Some(folder) => score_answers(options, folder),
@@ -113,7 +112,7 @@ fn questions_about_linux() -> Result<Vec<String>> {
     Ok(questions.map(str::to_owned).collect())
 }
 
-/// Asks all repositories of a server the questions about Linux. The better of two times counts.
+/// Times the questions about Linux, each across all repositories of the server. The faster of two runs counts.
 pub(super) fn time_first_pages(server: &Aeterna) -> Result<Distribution> {
     let client = Client::new(server.address());
     let time = |text: &str| search::ask(&client, Mode::Question, None, text, PAGE);

@@ -8,7 +8,6 @@ use super::score;
 use super::search::{Answer, Mode, Status};
 use crate::bench::measure::{Distribution, to_f64};
 
-/// The scored answer to one question in one mode.
 pub(super) struct Outcome<'a> {
     mode: Mode,
     half: Half,
