@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn a_digest_is_read_from_hex_alone() {
+    fn a_digest_is_parsed_only_from_64_hex_digits() {
         let digest = Digest(std::array::from_fn(|at| u8::try_from(at * 8).unwrap()));
         assert_eq!(Digest::try_from(digest.to_string()), Ok(digest));
         for text in ["", "00", &"0".repeat(63), &"+f".repeat(32), &"é".repeat(32)] {

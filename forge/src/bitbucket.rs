@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_access_token_is_sent_alone() {
+    async fn an_access_token_is_sent_as_a_bearer_token() {
         let server = FakeForge::start(&[(LIST, 200, FOUND)]).await;
         let address = Address::new(Kind::Bitbucket, &format!("{}/acme", server.url), true).unwrap();
         let access =

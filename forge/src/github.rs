@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_user_has_private_repositories_too() {
+    async fn private_repositories_of_a_user_are_listed() {
         const REFUSED: &str = r#"{"message":"Resource not accessible by integration"}"#;
         let server = FakeForge::start(&[
             ("/api/v3/users/ann", 200, r#"{"login":"ann","type":"User"}"#),

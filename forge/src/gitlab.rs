@@ -256,14 +256,14 @@ mod tests {
         "marked_for_deletion_at":"2026-01-01","marked_for_deletion_on":"2026-01-01"}]"#;
 
     #[tokio::test]
-    async fn a_server_without_projects_is_no_gitlab() {
+    async fn a_missing_projects_endpoint_is_an_error() {
         let server = FakeForge::start(&[]).await;
         let error = server.client(Kind::Gitlab, "").page(None).await.unwrap_err();
         assert!(matches!(error, ForgeError::NotFound { .. }), "{error}");
     }
 
     #[tokio::test]
-    async fn groups_have_groups_and_users_have_projects() {
+    async fn projects_are_listed_for_groups_users_and_servers() {
         const OF_GROUP: &str = "/api/v4/groups/group%2Fsub/projects?per_page=100&order_by=id&sort=asc&include_subgroups=true&with_shared=false";
         let server = FakeForge::start_with(&[
             (OF_GROUP, 200, PROJECTS),

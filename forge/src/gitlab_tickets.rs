@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn issues_of_code_for_members_are_for_the_same_members() {
+    async fn members_only_issues_are_read_if_the_code_is_members_only() {
         const MEMBERS: &str = r#"{"id":4,"path_with_namespace":"g/c","http_url_to_repo":"","visibility":"public",
             "repository_access_level":"private","issues_access_level":"private","merge_requests_access_level":"private"}"#;
         let server = FakeForge::start(&[

@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_is_not_read() {
+    fn a_password_in_a_listed_url_is_removed() {
         let found = read("https://ann:s3cret@git.example.com/acme/api.git");
         let url = "https://git.example.com/acme/api.git";
         assert_eq!((&*found[0].id, &*found[0].url, &*found[0].name), (url, url, "acme/api"));

@@ -223,7 +223,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_text_is_read_or_refused(text in "\\PC{0,40}") {
+        fn a_parsed_prefix_round_trips(text in "\\PC{0,40}") {
             if let Ok(prefix) = text.parse::<Prefix>() {
                 prop_assert_eq!(prefix.to_string().parse(), Ok(prefix));
             }

@@ -89,7 +89,7 @@ async fn a_code_is_good_for_one_sign_in() {
 }
 
 #[tokio::test]
-async fn a_person_confirms_a_terminal_in_a_browser() {
+async fn a_device_sign_in_is_confirmed_in_a_browser() {
     let provider = provider();
     let mut device = provider.start_device_sign_in().await.unwrap();
     let answer = provider.poll_device(&mut device).await.unwrap();

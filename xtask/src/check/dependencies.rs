@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn members_are_no_dependencies() {
+    fn workspace_members_do_not_count_as_dependencies() {
         let wanted = wanted();
         assert_eq!(wanted.len(), 1);
         assert_eq!(wanted["serde"], BTreeSet::from(["a".to_owned(), "b".to_owned()]));

@@ -175,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_part_is_there_under_its_digest() {
+    fn every_blob_is_stored_under_its_digest() {
         let mut files = Files::default();
         files.text("/etc/group", "aeterna:x:1:\n");
         files.folder("/data", 0o755, 1);

@@ -72,7 +72,7 @@ fn the_default_policies_are_valid_without_warnings() {
 }
 
 #[test]
-fn a_lead_approves_by_the_documented_policy_alone() {
+fn the_documented_approval_policy_only_lets_leads_approve() {
     assert!(DEFAULT_POLICIES.contains(LEAD_APPROVAL));
     let policies = evaluator(LEAD_APPROVAL).unwrap();
     let request = resource(Action::ApproveRepository, "acme", "bob");
@@ -82,7 +82,7 @@ fn a_lead_approves_by_the_documented_policy_alone() {
 }
 
 #[test]
-fn each_role_may_do_its_part_in_its_tenant() {
+fn each_role_has_its_permissions_in_its_tenant() {
     use Action::*;
     let expected: [(&str, &[Action]); 4] = [
         (DEVELOPER, &[SearchRepository, ReadRepository, RequestRepository, ManageOwnTokens]),
