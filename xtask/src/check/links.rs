@@ -151,7 +151,6 @@ impl Document {
     }
 }
 
-/// Removes inline code spans from a line.
 fn without_code(line: &str) -> String {
     let parts: Vec<&str> = line.split('`').collect();
     if parts.len().is_multiple_of(2) {

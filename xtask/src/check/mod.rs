@@ -84,7 +84,7 @@ pub(crate) fn fuzz_changed_code(root: &Path) -> Result<()> {
     fuzzing::check(root, FUZZ_SECONDS, true)
 }
 
-/// Fixes problems that need no decision.
+/// Applies the fixes that can be automated: formatting.
 pub(crate) fn fix() -> Result<()> {
     children::run(cargo(&paths::workspace()?).args(["fmt", "--all"]))
 }

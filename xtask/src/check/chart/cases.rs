@@ -69,7 +69,6 @@ const CASES: &[Case] = &[
     },
 ];
 
-/// Fails if the output lacks expected text or has unwanted text.
 pub(super) fn check(chart: &Chart, folder: &Path) -> Result<()> {
     for Case { values, arguments, has, lacks } in CASES {
         let file = folder.join("case.yaml");

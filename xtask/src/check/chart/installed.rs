@@ -31,7 +31,7 @@ impl Installed {
         let (kind, object) = (kind.to_owned(), object.clone());
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                // Helm reports errors itself.
+                // If the response fails, Helm reports the error.
                 let _ = answer(stream, &kind, &object);
             }
         });
