@@ -7,6 +7,7 @@ mod console;
 
 mod access;
 mod alerts;
+mod allocator;
 mod api;
 mod cache;
 mod certificates;
@@ -33,6 +34,7 @@ mod telemetry;
 mod web;
 
 fn main() -> std::process::ExitCode {
+    allocator::configure();
     if cli::completion::answer() {
         return std::process::ExitCode::SUCCESS;
     }
