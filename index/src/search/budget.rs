@@ -195,7 +195,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_results_read_is_not_the_searchs_however_often_they_are_made() {
+    fn reads_for_results_do_not_count_against_the_search() {
         let limits = Limits { bytes: 100, matches: 10, ..Limits::default() };
         let budget = Budget::start(&limits, None, Cancel::default());
         for _ in 0..2 {

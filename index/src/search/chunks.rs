@@ -484,7 +484,7 @@ mod tests {
 
     /// A one-line file can have a definition every few bytes. Scanning the line for each would take minutes.
     #[test]
-    fn a_long_line_is_looked_at_once_for_all_of_its_matches() {
+    fn a_long_line_is_scanned_once_for_all_of_its_matches() {
         let (step, length) = (100, 5);
         let text = "x\u{e9} ".repeat(1 << 20);
         let count = text.len() as u32 / step;

@@ -31,7 +31,7 @@ impl<'a> Containers<'a> {
     }
 
     /// Returns whether the path of names around a symbol ends with `wanted`, outermost first.
-    pub(super) fn hold(
+    pub(super) fn enclose(
         &mut self,
         verifier: &mut Verifier<'_>,
         symbol: &StoredSymbol,

@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cursors_come_back_and_others_do_not() {
+    fn cursors_round_trip_and_damaged_ones_are_refused() {
         let shards = vec![(0, 1), (u32::MAX, u64::MAX)];
         let cursor = Cursor { request: 7, share: 2, window: 3, within: 50, shards };
         let text = cursor.encode();

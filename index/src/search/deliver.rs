@@ -42,8 +42,9 @@ impl Pending {
     /// Makes all results without serializing them. Call it during the search's turn.
     pub(super) fn make_all(&mut self, running: Running) -> Result<Vec<Match>, IndexError> {
         let documents = self.documents.by_ref().collect();
-        let made = running
-            .made(documents, |verifier, verified| running.results_of(verifier, &verified))?;
+        let made = running.map_documents(documents, |verifier, verified| {
+            running.results_of(verifier, &verified)
+        })?;
         Ok(made.into_iter().flat_map(|(_, results)| results).collect())
     }
 
@@ -60,7 +61,7 @@ impl Pending {
         let documents = next_batch(running, &mut self.documents, most);
         let before = self.before;
         self.before += documents.len();
-        let made = running.made(documents, |verifier, verified| {
+        let made = running.map_documents(documents, |verifier, verified| {
             let key = running.key_of(&verified);
             Ok((key, write_document(running, serializer, verifier, verified)?))
         })?;

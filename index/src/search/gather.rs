@@ -373,7 +373,7 @@ impl Gather {
     /// [`Gather::fail`]. `elapsed` is the duration of the whole search.
     pub fn finish(mut self, elapsed: Duration) -> Gathered {
         if !self.is_over() {
-            self.together.is_short();
+            self.together.mark_incomplete();
         }
         let mut more = self.united.is_some_and(|united| !united.is_empty());
         let cursors = self.sources.into_iter().map(|source| {

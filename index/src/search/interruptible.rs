@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn it_finds_what_an_ordinary_search_finds() {
+    fn matches_equal_those_of_an_ordinary_search() {
         let budget = budget(Duration::from_secs(3600));
         let pace = Pace::alone(&budget);
         for source in [
@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn it_ends_when_the_time_is_over() {
+    fn the_deadline_ends_the_search() {
         let mut text = b"ab".repeat(1 << 22);
         text.push(b'!');
         for source in ["[^b]!", "(?s)a.{0,3000}b.*_", "(?:a?b?){2000}_"] {

@@ -122,7 +122,7 @@ impl<'a> Running<'a> {
 
     /// Calls `make` for each document on the search's threads, and returns the values in order, with the documents'
     /// indexes. Documents for which time ran out are missing; the answer reports that.
-    pub(crate) fn made<T: Send>(
+    pub(crate) fn map_documents<T: Send>(
         &self,
         found: Vec<Verified>,
         make: impl Fn(&mut Verifier, Verified) -> Result<T, Interrupted> + Sync,

@@ -117,8 +117,7 @@ fn restore_reasons(skipped: &mut [Skipped], unindexed: &[usize]) {
 pub(super) struct Together {
     counts: Counts,
     complete: bool,
-    /// Number of summaries added.
-    said: usize,
+    summaries: usize,
     skipped: Vec<Skipped>,
     /// Revisions that sources lack, each with the number of these sources.
     unknown: Vec<(Skipped, usize)>,
@@ -137,7 +136,7 @@ impl Default for Together {
         Self {
             counts: Counts { matches: none, lines: none, documents: none },
             complete: true,
-            said: 0,
+            summaries: 0,
             skipped: Vec::new(),
             unknown: Vec::new(),
             alerts: Vec::new(),
@@ -163,7 +162,7 @@ impl Together {
         self.counts.documents.add(counts.documents);
         // If a source gives reasons for being incomplete, `response` evaluates them after all sources have ended.
         self.complete &= complete || !skipped.is_empty();
-        self.said += 1;
+        self.summaries += 1;
         skipped.into_iter().for_each(|skipped| self.skip(skipped));
         for alert in alerts {
             match self.alerts.iter_mut().find(|(known, _)| *known == alert) {
@@ -189,12 +188,12 @@ impl Together {
     }
 
     pub(super) fn miss(&mut self, why: Skipped) {
-        self.is_short();
+        self.mark_incomplete();
         self.skip(why);
     }
 
-    /// Marks the answer as incomplete, and its counts as lower bounds.
-    pub(super) fn is_short(&mut self) {
+    /// The counts become lower bounds.
+    pub(super) fn mark_incomplete(&mut self) {
         let Counts { matches, lines, documents } = &mut self.counts;
         for count in [matches, lines, documents] {
             count.relation = Relation::GreaterOrEqual;
@@ -235,7 +234,7 @@ impl Together {
     pub(super) fn response(mut self, elapsed: Duration) -> SearchResponse {
         // A revision is missing only if every source that answered lacks it.
         for (unknown, times) in std::mem::take(&mut self.unknown) {
-            if times >= self.said {
+            if times >= self.summaries {
                 unite(&mut self.skipped, unknown);
             }
         }
@@ -243,11 +242,11 @@ impl Together {
             unite(&mut self.skipped, uneven);
         }
         if self.skipped.iter().any(Skipped::hides_documents) {
-            self.is_short();
+            self.mark_incomplete();
         }
         // An alert about an unknown attribute is wrong if one source has a repository with the attribute.
         let is_for_all = |(alert, times): &(Alert, usize)| {
-            *times >= self.said || alert.code != AlertCode::UnknownAttribute.as_str()
+            *times >= self.summaries || alert.code != AlertCode::UnknownAttribute.as_str()
         };
         let alerts = self.alerts.into_iter().filter(is_for_all).map(|(alert, _)| alert);
         let alerts = alerts.chain(archived_alert(&self.archived)).collect();
@@ -334,7 +333,7 @@ impl Explain {
 
 #[derive(Debug, Default)]
 struct AllFacets {
-    said: bool,
+    is_reported: bool,
     inexact: bool,
     language: HashMap<String, u64>,
     repository: HashMap<String, u64>,
@@ -346,7 +345,7 @@ struct AllFacets {
 impl AllFacets {
     fn add(&mut self, facets: Facets) {
         let Facets { language, repository, author, updated, topic, kind: _, exact } = facets;
-        self.said = true;
+        self.is_reported = true;
         self.inexact |= !exact;
         for (all, values) in [
             (&mut self.language, language),
@@ -363,7 +362,7 @@ impl AllFacets {
     }
 
     fn listed(self) -> Option<Facets> {
-        self.said.then(|| Facets {
+        self.is_reported.then(|| Facets {
             language: most_frequent(self.language, FACET_VALUES),
             repository: most_frequent(self.repository, FACET_VALUES),
             author: most_frequent(self.author, FACET_VALUES),

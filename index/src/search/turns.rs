@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn who_passes_goes_behind_those_who_wait() {
+    fn a_search_that_yields_goes_to_the_end_of_the_queue() {
         let order = served(&[1, 2, 0], |turns, turn| {
             assert!(turns.spare().is_none());
             turns.pass(0);

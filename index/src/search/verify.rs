@@ -468,7 +468,7 @@ impl<'a> Verifier<'a> {
             if !matches {
                 continue;
             }
-            if !containers.hold(self, symbol, &scope.container)? {
+            if !containers.enclose(self, symbol, &scope.container)? {
                 continue;
             }
             let hit = Hit {

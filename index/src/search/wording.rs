@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_phrase_is_what_was_typed() {
+    fn a_phrase_keeps_the_typed_text() {
         let found = |query| phrase(query).unwrap_or_default();
         assert_eq!(found("start a  runtime lang:rust a runtime"), "start a runtime a runtime");
         assert_eq!(found("use std::io"), "use std::io");
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn keywords_tell_of_kinds() {
+    fn keywords_select_kinds_of_definitions() {
         let asks = |query: &str, kind| compile_query(query).unwrap().wording.asks_for(kind);
         assert_eq!(asks("fn connect", SymbolKind::Method), Some(true));
         assert_eq!(asks("fn connect", SymbolKind::Class), Some(false));

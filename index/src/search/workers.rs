@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn what_several_threads_make_is_in_order() {
+    fn results_of_several_threads_keep_their_order() {
         let pool = ThreadPoolBuilder::new().num_threads(2).build().unwrap();
         let turns = Turns::new(2);
         let workers = Workers::new(&pool, &turns, 0);

@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_shrink_is_stored_as_it_is() {
+    fn incompressible_units_are_stored_unchanged() {
         let dictionary = dictionary();
         let noise: Vec<u8> = (0..500u32)
             .flat_map(|n| xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes()).to_le_bytes())

@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn units_are_in_the_rows_of_what_they_hold() {
+    fn a_unit_is_in_the_rows_of_its_text() {
         let mut builder = SieveBuilder::new();
         for narrowing in 0..=NARROWEST {
             for unit in 0..100 {
