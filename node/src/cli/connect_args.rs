@@ -118,6 +118,8 @@ mod tests {
             ("the help of --kind", flag.get_help().unwrap().to_string()),
             ("ConnectRequest", serde_json::to_string(&ConnectRequest::schema()).unwrap()),
             ("Connection", serde_json::to_string(&Connection::schema()).unwrap()),
+            ("the webhook route", include_str!("../http/hooks.rs").to_owned()),
+            ("the links for Zoekt", include_str!("../api/zoekt/templates.rs").to_owned()),
             ("docs/forges.md", include_str!("../../../docs/forges.md").to_lowercase()),
         ];
         for (place, text) in places {

@@ -430,7 +430,13 @@ mod tests {
             include_str!("../../../docs/cluster.md")
         );
         // Families without a value are not exported, so the names are read from the source.
-        let sources = [include_str!("metrics.rs"), include_str!("../cluster/metrics.rs")];
+        let sources = [
+            include_str!("metrics.rs"),
+            include_str!("deliveries.rs"),
+            include_str!("evaluation.rs"),
+            include_str!("../certificates.rs"),
+            include_str!("../cluster/metrics.rs"),
+        ];
         let code = sources.map(|source| source.split("#[cfg(test)]").next().unwrap_or_default());
         let texts = code.iter().flat_map(|code| code.split('"'));
         let names: Vec<&str> = texts.filter(|text| text.starts_with("code_search_")).collect();
