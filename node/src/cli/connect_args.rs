@@ -118,14 +118,19 @@ mod tests {
             ("the help of --kind", flag.get_help().unwrap().to_string()),
             ("ConnectRequest", serde_json::to_string(&ConnectRequest::schema()).unwrap()),
             ("Connection", serde_json::to_string(&Connection::schema()).unwrap()),
-            ("the webhook route", include_str!("../http/hooks.rs").to_owned()),
-            ("the links for Zoekt", include_str!("../api/zoekt/templates.rs").to_owned()),
             ("docs/forges.md", include_str!("../../../docs/forges.md").to_lowercase()),
         ];
         for (place, text) in places {
             for kind in Kind::ALL {
                 assert!(text.contains(kind.as_str()), "{place} does not name {kind}");
             }
+        }
+        // A list of URLs has neither webhooks nor pages.
+        for kind in Kind::ALL.into_iter().filter(|kind| *kind != Kind::List) {
+            let (route, links) =
+                (include_str!("../http/hooks.rs"), include_str!("../api/zoekt/templates.rs"));
+            assert!(route.contains(&format!("`{kind}`")), "the webhook route does not name {kind}");
+            assert!(links.contains(&format!("\"{kind}\"")), "the links for Zoekt lack {kind}");
         }
     }
 }
