@@ -10,12 +10,15 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
-use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions};
+use object_store::{
+    GetOptions, GetResultPayload, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions,
+};
 use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 use tracing::Instrument;
 
 use super::bandwidth::Bandwidth;
+use super::buffers::{Buffer, Buffers};
 use super::counters::{ColdAction, ColdOutcome, Counters};
 use super::{ColdError, ColdLimits};
 use crate::spans;
@@ -56,6 +59,7 @@ pub(crate) struct Calls {
     pub(crate) counters: Counters,
     pub(crate) upload: Bandwidth,
     download: Bandwidth,
+    buffers: Buffers,
 }
 
 pub(crate) enum Fault {
@@ -68,8 +72,15 @@ pub(crate) enum Fault {
 
 /// Holds a slot of the concurrency limit until it is dropped.
 pub(crate) struct FetchedPart {
-    pub(crate) bytes: Bytes,
+    // Dropped first, so that there are never more buffers than slots.
+    buffer: Buffer,
     _slot: Option<OwnedSemaphorePermit>,
+}
+
+impl FetchedPart {
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.buffer.bytes
+    }
 }
 
 impl Calls {
@@ -94,6 +105,7 @@ impl Calls {
             slots: Arc::new(Semaphore::new(limits.calls.max(1))),
             upload: Bandwidth::new(limits.upload_rate),
             download: Bandwidth::new(limits.download_rate),
+            buffers: Buffers::default(),
             limits,
         })
     }
@@ -234,17 +246,33 @@ impl Calls {
     ) -> Result<FetchedPart, ColdError> {
         let path = self.path(key)?;
         self.download.take(range.end - range.start).await;
-        let found = self
-            .attempts(ColdAction::Read, key, || self.store.get_range(&path, range.clone()))
-            .await?;
+        let found =
+            self.attempts(ColdAction::Read, key, || self.read_range(&path, range.clone())).await?;
         match found {
-            Ok(bytes) => {
-                self.counters.fetched(bytes.len() as u64);
-                Ok(FetchedPart { bytes, _slot: slot })
+            Ok(buffer) => {
+                self.counters.fetched(buffer.bytes.len() as u64);
+                Ok(FetchedPart { buffer, _slot: slot })
             }
             Err(Fault::Missing) => Err(ColdError::Missing { key: key.to_owned() }),
             Err(other) => Err(unexpected_answer(ColdAction::Read, key, &other)),
         }
+    }
+
+    async fn read_range(&self, path: &Path, range: Range<u64>) -> object_store::Result<Buffer> {
+        let mut buffer = self.buffers.take();
+        let length = usize::try_from(range.end - range.start).unwrap_or_default();
+        let found = self.store.get_opts(path, GetOptions::new().with_range(Some(range))).await?;
+        if matches!(found.payload, GetResultPayload::File(..)) {
+            // A local file would be streamed in small chunks, each with a switch of threads.
+            buffer.bytes = found.bytes().await?.into();
+            return Ok(buffer);
+        }
+        buffer.bytes.reserve_exact(length);
+        let mut chunks = found.into_stream();
+        while let Some(chunk) = chunks.try_next().await? {
+            buffer.bytes.extend_from_slice(&chunk);
+        }
+        Ok(buffer)
     }
 
     pub(crate) async fn size(&self, key: &str) -> Result<Option<u64>, ColdError> {

@@ -8,8 +8,9 @@ use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::checksums::Checksums;
 use super::layout::{self, ManifestScope, Position};
-use super::{ColdError, hash_file, hex};
+use super::{ColdError, hex};
 
 const FORMAT: u32 = 1;
 const MAX_FILES: usize = 1_000_000;
@@ -25,7 +26,7 @@ pub struct ColdFile {
 impl ColdFile {
     pub fn is_at(&self, path: &Path) -> bool {
         fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && metadata.len() == self.bytes)
-            && hash_file(path, self.bytes).is_ok_and(|hash| hash == self.sha256)
+            && Checksums::of(path, self.bytes).is_ok_and(|found| found.sha256 == self.sha256)
     }
 }
 
@@ -43,6 +44,9 @@ pub struct ColdManifest {
     pub generation: u64,
     /// `None` for a fence.
     pub files: Option<BTreeMap<String, ColdFile>>,
+    /// XXH3 of the files' contents, by their SHA-256. Nodes of earlier releases ignore it and do not write it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    xxh3: BTreeMap<String, String>,
 }
 
 impl ColdManifest {
@@ -55,6 +59,7 @@ impl ColdManifest {
             origin: position,
             generation: 0,
             files: None,
+            xxh3: BTreeMap::new(),
         }
     }
 
@@ -66,6 +71,20 @@ impl ColdManifest {
         files: BTreeMap<String, ColdFile>,
     ) -> Self {
         Self { generation, files: Some(files), ..Self::fence(place, position, writer) }
+    }
+
+    /// Adds the XXH3 of each file that this upload has sent or that the manifest `before` knows.
+    pub(crate) fn with_checksums(mut self, sent: Vec<Checksums>, before: Option<&Self>) -> Self {
+        let kept = self
+            .files()
+            .filter_map(|(_, file)| Some((file.sha256.clone(), before?.xxh3_of(file)?.to_owned())));
+        let sent = sent.into_iter().map(|checksums| (checksums.sha256, checksums.xxh3));
+        self.xxh3 = kept.chain(sent).collect();
+        self
+    }
+
+    pub(crate) fn xxh3_of(&self, file: &ColdFile) -> Option<&str> {
+        self.xxh3.get(&file.sha256).map(String::as_str)
     }
 
     pub(crate) fn adopted(&self, position: Position, writer: Uuid) -> Self {

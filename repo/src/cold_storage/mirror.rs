@@ -32,7 +32,8 @@ impl ColdStorage {
         let place = ManifestScope::Mirror(id);
         let mut all = kept;
         let into = Target { place, epoch, before: &ResumeState::default() };
-        all.extend(self.upload_files(into, files, &|_| {}).await?);
+        let (sent, _) = self.upload_files(into, files, &|_| {}).await?;
+        all.extend(sent);
         for _ in 0..MAX_ATTEMPTS {
             let top = self.positions(place, None).await?.pop();
             let at = match top.filter(|top| top.epoch >= epoch) {
@@ -56,7 +57,7 @@ impl ColdStorage {
         file: &ColdFile,
         into: &std::path::Path,
     ) -> Result<(), ColdError> {
-        self.restore_file(file, into, &|_| {}).await
+        self.restore_file((file, None), into, &|_| {}).await
     }
 
     pub(crate) async fn remove_mirror(&self, id: Uuid) -> Result<(), ColdError> {

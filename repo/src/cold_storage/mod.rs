@@ -9,7 +9,9 @@ mod archive;
 mod audit;
 mod backups;
 mod bandwidth;
+mod buffers;
 mod calls;
+mod checksums;
 mod claim;
 mod conditional_writes;
 mod config;
@@ -55,7 +57,7 @@ pub use self::verify::{AuditProblem, Depth, Garbage, Verification};
 
 pub(crate) use self::archive::{ArchiveManifest, BUNDLE};
 pub(crate) use self::restore::{empty_folder, sync_files, sync_folder};
-pub(crate) use self::upload::{LocalFile, hash as hash_file};
+pub(crate) use self::upload::LocalFile;
 
 use self::calls::{Calls, Store};
 

@@ -5,20 +5,20 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use aws_lc_rs::digest::{Context, SHA256};
 use futures_util::{StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 
 use super::calls::{FetchedPart, ranges};
+use super::checksums::Hasher;
 use super::manifest::{ColdFile, ColdManifest};
 use super::upload::blocking;
-use super::{ColdError, ColdProgress, ColdStorage, hex};
+use super::{ColdError, ColdProgress, ColdStorage};
 
 const CONCURRENT_PARTS: usize = 4;
 
 struct HashingWriter {
     file: File,
-    context: Context,
+    hasher: Hasher,
 }
 
 impl ColdStorage {
@@ -66,7 +66,9 @@ impl ColdStorage {
         let files: Vec<(PathBuf, ColdFile)> =
             manifest.files().map(|(name, file)| (into.join(name), file.clone())).collect();
         let fetching = files.into_iter().map(|(path, file)| async move {
-            match (self.restore_file(&file, &path, advance).await, lost) {
+            let restored =
+                self.restore_file((&file, manifest.xxh3_of(&file)), &path, advance).await;
+            match (restored, lost) {
                 (Err(error), Some(lost)) if error.is_lost() => {
                     tracing::error!(%error, "a file of a shard is lost");
                     let removed = fs::remove_file(&path);
@@ -83,19 +85,24 @@ impl ColdStorage {
             .await
     }
 
-    /// Fetches and verifies a file, but does not sync it.
+    /// Fetches and verifies a file, but does not sync it. It is verified by its XXH3 if that is known, and else by its
+    /// SHA-256.
     pub(crate) async fn restore_file(
         &self,
-        file: &ColdFile,
+        (file, xxh3): (&ColdFile, Option<&str>),
         path: &Path,
         report: &impl Fn(u64),
     ) -> Result<(), ColdError> {
         let damaged = |detail: String| ColdError::Damaged { key: file.key.clone(), detail };
+        let (hasher, checksum) = match xxh3 {
+            Some(xxh3) => (Hasher::xxh3(), xxh3),
+            None => (Hasher::sha256(), file.sha256.as_str()),
+        };
         let created = path.to_owned();
         let mut writing = blocking(move || {
             let file =
                 File::create_new(&created).map_err(ColdError::io("cannot create", created))?;
-            Ok(HashingWriter { file, context: Context::new(&SHA256) })
+            Ok(HashingWriter { file, hasher })
         })
         .await?;
         let fetching = ranges(file.bytes, self.calls.limits.part_bytes).map(|range| async move {
@@ -113,19 +120,17 @@ impl ColdStorage {
                     return Err(self.cause(file, error).await);
                 }
             };
-            if part.bytes.len() as u64 != wanted {
+            if part.bytes().len() as u64 != wanted {
                 return Err(damaged(format!("it has fewer than its {} bytes", file.bytes)));
             }
             writing = write(writing, part, path).await?;
             report(wanted);
         }
         drop(parts);
-        let fits = hex(writing.context.finish().as_ref()) == file.sha256;
+        let fits = writing.hasher.finish() == checksum;
         if fits { Ok(()) } else { Err(damaged("its checksum does not fit".to_owned())) }
     }
-}
 
-impl ColdStorage {
     /// Refines the error of a failed read by checking whether the object is truncated.
     async fn cause(&self, file: &ColdFile, error: ColdError) -> ColdError {
         let ColdError::Unavailable { .. } = error else { return error };
@@ -146,8 +151,8 @@ async fn write(
 ) -> Result<HashingWriter, ColdError> {
     let path = path.to_owned();
     blocking(move || {
-        writing.context.update(&part.bytes);
-        writing.file.write_all(&part.bytes).map_err(ColdError::io("cannot write", path))?;
+        writing.hasher.update(part.bytes());
+        writing.file.write_all(part.bytes()).map_err(ColdError::io("cannot write", path))?;
         Ok(writing)
     })
     .await

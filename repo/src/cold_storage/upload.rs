@@ -2,24 +2,21 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::Read;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aeterna_index::MANIFEST_FILE;
-use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
+use super::checksums::Checksums;
 use super::ledger::Ledger;
 use super::manifest::{ColdFile, ColdManifest};
 use super::multipart::ObjectUpload;
-use super::{ColdError, ColdProgress, ColdStorage, ManifestScope, ShardFence, hex, layout};
-
-const HASH_BUFFER: usize = 1 << 20;
+use super::{ColdError, ColdProgress, ColdStorage, ManifestScope, ShardFence, layout};
 
 #[derive(Debug, Default)]
 pub(crate) struct ResumeState {
@@ -76,14 +73,16 @@ impl ColdStorage {
         let before = self.sent_before(fence, &missing).await?;
         fence.may_have_sent = true;
         let into = Target { place: shard.into(), epoch, before: &before };
-        files.extend(self.upload_files(into, missing, &advance).await?);
+        let (sent, checksums) = self.upload_files(into, missing, &advance).await?;
+        files.extend(sent);
         self.abort_other_uploads(&before.ledger, |_| false).await;
         #[cfg(feature = "mistakes")]
         if super::mistakes::former_owners_upload() {
             self.move_fence(fence).await?;
         }
         let at = fence.position.next();
-        let manifest = ColdManifest::uploaded(shard.into(), at, fence.writer, generation, files);
+        let manifest = ColdManifest::uploaded(shard.into(), at, fence.writer, generation, files)
+            .with_checksums(checksums, fence.content.as_ref());
         self.put_manifest(&manifest, (shard, epoch)).await?;
         fence.position = at;
         fence.content = Some(manifest.clone());
@@ -138,25 +137,18 @@ impl ColdStorage {
         into: Target<'_>,
         files: Vec<LocalFile>,
         sent: &(impl Fn(u64) + Sync),
-    ) -> Result<Vec<(String, ColdFile)>, ColdError> {
+    ) -> Result<(Vec<(String, ColdFile)>, Vec<Checksums>), ColdError> {
         let sending = files.into_iter().map(|local| async move {
-            let file = self.upload_file(into, &local, sent).await?;
-            Ok::<_, ColdError>((local.name, file))
+            let checksums = checksums_of(&local).await?;
+            let sha256 = checksums.sha256.clone();
+            let key = layout::file(into.place, into.epoch, &local.name, &sha256);
+            let file = ColdFile { key, bytes: local.bytes, sha256 };
+            let file = self.put_file(file, &local, into.before, sent).await?;
+            Ok::<_, ColdError>(((local.name, file), checksums))
         });
         let limit = self.calls.limits.files.max(1);
-        futures_util::stream::iter(sending).buffer_unordered(limit).try_collect().await
-    }
-
-    async fn upload_file(
-        &self,
-        Target { place, epoch, before }: Target<'_>,
-        local: &LocalFile,
-        sent: &impl Fn(u64),
-    ) -> Result<ColdFile, ColdError> {
-        let sha256 = hash_of(local).await?;
-        let key = layout::file(place, epoch, &local.name, &sha256);
-        let file = ColdFile { key, bytes: local.bytes, sha256 };
-        self.put_file(file, local, before, sent).await
+        let sending = futures_util::stream::iter(sending).buffer_unordered(limit);
+        Ok(sending.try_collect::<Vec<_>>().await?.into_iter().unzip())
     }
 
     pub(crate) async fn upload_as(
@@ -166,7 +158,7 @@ impl ColdStorage {
         before: &ResumeState,
         sent: &(impl Fn(u64) + Sync),
     ) -> Result<ColdFile, ColdError> {
-        let file = ColdFile { key, bytes: local.bytes, sha256: hash_of(local).await? };
+        let file = ColdFile { key, bytes: local.bytes, sha256: checksums_of(local).await?.sha256 };
         self.put_file(file, local, before, sent).await
     }
 
@@ -215,9 +207,9 @@ impl ColdStorage {
     }
 }
 
-async fn hash_of(local: &LocalFile) -> Result<String, ColdError> {
+async fn checksums_of(local: &LocalFile) -> Result<Checksums, ColdError> {
     let (path, bytes) = (local.path.clone(), local.bytes);
-    blocking(move || hash(&path, bytes)).await
+    blocking(move || Checksums::of(&path, bytes)).await
 }
 
 fn other_content(key: &str) -> ColdError {
@@ -252,27 +244,6 @@ fn compare(
         }
     }
     Ok((stored, missing))
-}
-
-/// Returns the SHA-256 of a file. Fails if the file does not have `bytes` bytes.
-pub(crate) fn hash(path: &Path, bytes: u64) -> Result<String, ColdError> {
-    let mut file = File::open(path).map_err(ColdError::io("cannot open", path))?;
-    let mut context = Context::new(&SHA256);
-    let mut buffer = vec![0; HASH_BUFFER];
-    let mut all = 0;
-    loop {
-        let read = file.read(&mut buffer).map_err(ColdError::io("cannot read", path))?;
-        if read == 0 {
-            break;
-        }
-        all += read as u64;
-        context.update(&buffer[..read]);
-    }
-    if all != bytes {
-        let source = std::io::Error::other(format!("it has {all} bytes, not {bytes}"));
-        return Err(ColdError::Io { action: "cannot upload", path: path.to_owned(), source });
-    }
-    Ok(hex(context.finish().as_ref()))
 }
 
 fn read(path: &Path, range: Range<u64>) -> Result<Bytes, ColdError> {

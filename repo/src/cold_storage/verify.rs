@@ -3,14 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use aws_lc_rs::digest::{Context, SHA256};
 use futures_util::{StreamExt, TryStreamExt};
 use serde::Serialize;
 use uuid::Uuid;
 
 use super::calls::ranges;
+use super::checksums::Hasher;
 use super::manifest::{ColdFile, ColdManifest};
-use super::{ColdError, ColdStorage, ManifestScope, Position, hex, layout};
+use super::{ColdError, ColdStorage, ManifestScope, Position, layout};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Depth {
@@ -158,19 +158,19 @@ impl ColdStorage {
         file: &ColdFile,
         read: &(dyn Fn(u64) + Sync),
     ) -> Result<Option<ColdError>, ColdError> {
-        let mut context = Context::new(&SHA256);
+        let mut hasher = Hasher::sha256();
         for range in ranges(file.bytes, self.calls.limits.part_bytes) {
             match self.calls.part(&file.key, range).await {
                 Ok(part) => {
-                    context.update(&part.bytes);
-                    read(part.bytes.len() as u64);
+                    hasher.update(part.bytes());
+                    read(part.bytes().len() as u64);
                 }
                 Err(error) if error.is_lost() => return Ok(Some(error)),
                 Err(error) => return Err(error),
             }
         }
         let detail = "its checksum does not fit".to_owned();
-        let fits = hex(context.finish().as_ref()) == file.sha256;
+        let fits = hasher.finish() == file.sha256;
         Ok((!fits).then(|| ColdError::Damaged { key: file.key.clone(), detail }))
     }
 

@@ -20,7 +20,7 @@ use tracing::field::Empty;
 use super::backlog::MirrorWork;
 use super::inner::Inner;
 use crate::catalog::{ArchivePhase, JobKind, Record};
-use crate::cold_storage::{ColdError, ColdFile, ColdManifest, ColdStorage, LocalFile, hash_file};
+use crate::cold_storage::{ColdError, ColdFile, ColdManifest, ColdStorage, LocalFile};
 use crate::git::{self, BundleContents, Git, GitError, Mirror, MirrorPaths, remove_folder};
 use crate::leftovers::{self, ManagedFolder};
 use crate::repository::{EventKind, State};
@@ -255,7 +255,8 @@ impl MirrorBackup<'_> {
             .collect();
         let full = bundles.values().next().map_or(0, |file| file.bytes);
         let increments: u64 = bundles.values().skip(1).map(|file| file.bytes).sum();
-        let same_format = files.get("config").is_some_and(|file| is_file(folder, "config", file));
+        let same_format =
+            files.get("config").is_some_and(|file| file.is_at(&folder.join("config")));
         // The tips of a shallow history do not tell which objects cold storage has.
         let is_shallow = folder.join("shallow").exists() || files.contains_key("shallow");
         if bundles.len() > MAX_INCREMENTS
@@ -442,13 +443,9 @@ pub(super) fn refs_with_objects(mirror: &Mirror) -> Result<Vec<(BString, ObjectI
 fn is_same(folder: &Path, before: &ColdManifest) -> bool {
     let Some(files) = &before.files else { return false };
     METADATA_FILES.iter().chain([&TIPS_FILE]).all(|name| match files.get(*name) {
-        Some(file) => is_file(folder, name, file),
+        Some(file) => file.is_at(&folder.join(name)),
         None => !folder.join(name).exists(),
     })
-}
-
-fn is_file(folder: &Path, name: &str, file: &ColdFile) -> bool {
-    hash_file(&folder.join(name), file.bytes).is_ok_and(|hash| hash == file.sha256)
 }
 
 pub(super) fn files_of(folder: &Path) -> Result<Vec<LocalFile>, ManagerError> {

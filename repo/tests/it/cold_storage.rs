@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use aeterna_repo::cold_storage::{
-    ClusterClaim, ColdAction, ColdError, ColdLimits, ColdOutcome, ColdProgress, ColdStorage,
-    ColdStorageConfig, CollectedGarbage, Depth, Position, Recovery, ShardFence,
+    ClusterClaim, ColdAction, ColdError, ColdLimits, ColdManifest, ColdOutcome, ColdProgress,
+    ColdStorage, ColdStorageConfig, CollectedGarbage, Depth, Position, Recovery, ShardFence,
 };
 use tempfile::TempDir;
 use time::OffsetDateTime;
@@ -290,6 +290,38 @@ async fn damage_is_seen_and_older_manifests_are_read() {
     names.sort();
     fs::write(names.last().unwrap(), b"nonsense").unwrap();
     assert_eq!(storage.newest(0).await.unwrap().unwrap().generation, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_verifies_xxh3_or_else_sha256() {
+    let place = TempDir::new().unwrap();
+    let config = ColdStorageConfig::Local { folder: place.path().to_owned() };
+    let storage = ColdStorage::open(config).unwrap();
+    let mut fence = storage.fence(0, 1).await.unwrap();
+    for (generation, manifest) in [(1, b"one"), (2, b"two")] {
+        let files = folder(&[("manifest", manifest), ("1.segment", b"abc")]);
+        storage.upload(&mut fence, files.path(), generation, quiet()).await.unwrap();
+    }
+    // A takeover copies the manifest.
+    let newest = storage.fence(0, 2).await.unwrap().content.unwrap();
+    let segment = newest.files.as_ref().unwrap()["1.segment"].clone();
+    let mut json = serde_json::to_value(&newest).unwrap();
+    assert_eq!(json["xxh3"].as_object().unwrap().len(), 2, "only the current files");
+    assert_eq!(json["xxh3"][&segment.sha256], "06b05ab6733a618578af5f94892f3950");
+    let restore = async |json: &serde_json::Value| {
+        let manifest: ColdManifest = serde_json::from_value(json.clone()).unwrap();
+        let into = TempDir::new().unwrap();
+        storage.restore(&manifest, into.path(), quiet()).await
+    };
+    restore(&json).await.unwrap();
+    json["xxh3"][&segment.sha256] = "0".repeat(32).into();
+    assert!(matches!(restore(&json).await, Err(ColdError::Damaged { .. })));
+
+    // The manifest of an earlier release.
+    json.as_object_mut().unwrap().remove("xxh3");
+    restore(&json).await.unwrap();
+    fs::write(place.path().join(&segment.key), b"abx").unwrap();
+    assert!(matches!(restore(&json).await, Err(ColdError::Damaged { .. })));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,0 +1,72 @@
+//! Checksums of files. SHA-256 names a content. XXH3 finds damage as well, and is many times faster.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use aws_lc_rs::digest::{Context, SHA256};
+use xxhash_rust::xxh3::Xxh3Default;
+
+use super::{ColdError, hex};
+
+const READ_BYTES: usize = 1 << 20;
+
+/// The checksums of a content, in hex.
+pub(crate) struct Checksums {
+    pub(crate) sha256: String,
+    pub(crate) xxh3: String,
+}
+
+pub(crate) enum Hasher {
+    Sha256(Box<Context>),
+    Xxh3(Box<Xxh3Default>),
+}
+
+impl Hasher {
+    pub(crate) fn sha256() -> Self {
+        Self::Sha256(Box::new(Context::new(&SHA256)))
+    }
+
+    pub(crate) fn xxh3() -> Self {
+        Self::Xxh3(Box::new(Xxh3Default::new()))
+    }
+
+    pub(crate) fn update(&mut self, bytes: &[u8]) {
+        match self {
+            Self::Sha256(context) => context.update(bytes),
+            Self::Xxh3(state) => state.update(bytes),
+        }
+    }
+
+    /// Returns the checksum in hex.
+    pub(crate) fn finish(self) -> String {
+        match self {
+            Self::Sha256(context) => hex(context.finish().as_ref()),
+            Self::Xxh3(state) => format!("{:032x}", state.digest128()),
+        }
+    }
+}
+
+impl Checksums {
+    /// Reads a file. Fails if it does not have `bytes` bytes.
+    pub(crate) fn of(path: &Path, bytes: u64) -> Result<Self, ColdError> {
+        let mut file = File::open(path).map_err(ColdError::io("cannot open", path))?;
+        let (mut sha256, mut xxh3) = (Hasher::sha256(), Hasher::xxh3());
+        let mut buffer = vec![0; READ_BYTES];
+        let mut all = 0;
+        loop {
+            let read = file.read(&mut buffer).map_err(ColdError::io("cannot read", path))?;
+            if read == 0 {
+                break;
+            }
+            all += read as u64;
+            sha256.update(&buffer[..read]);
+            xxh3.update(&buffer[..read]);
+        }
+        if all != bytes {
+            let source = std::io::Error::other(format!("it has {all} bytes, not {bytes}"));
+            return Err(ColdError::Io { action: "cannot upload", path: path.to_owned(), source });
+        }
+        Ok(Self { sha256: sha256.finish(), xxh3: xxh3.finish() })
+    }
+}
