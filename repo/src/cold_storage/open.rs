@@ -10,7 +10,7 @@ use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::local::LocalFileSystem;
 use object_store::multipart::MultipartStore;
-use object_store::{ClientOptions, ObjectStore, RetryConfig};
+use object_store::{ClientOptions, HeaderMap, HeaderValue, ObjectStore, RetryConfig};
 use serde::Deserialize;
 
 use super::calls::Store;
@@ -19,6 +19,8 @@ use super::{ColdError, ColdLimits, ColdStorageConfig, key_files};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Retries of an HTTP request inside `object_store`. A part of a multipart upload can only be retried at this level.
 const REQUEST_RETRIES: usize = 2;
+/// Content type of uploads to S3. SeaweedFS compresses what has no type, and then takes five times as long to send it.
+const CONTENT_TYPE: &str = "application/octet-stream";
 
 pub(crate) fn store(
     config: &ColdStorageConfig,
@@ -52,7 +54,6 @@ pub(crate) fn store(
             .with_conditional_put(S3ConditionalPut::ETagMatch)
             // Not every server supports bulk deletion.
             .with_disable_bulk_delete(true)
-            .with_client_options(client.with_allow_http(*allow_http))
             .with_retry(retry);
             if let Some(endpoint) = endpoint {
                 check_endpoint(endpoint, *allow_http)?;
@@ -67,7 +68,8 @@ pub(crate) fn store(
             {
                 builder = builder.with_credentials(keys);
             }
-            Ok((resumable(shown, builder.build().map_err(refused)?), prefix.clone()))
+            let store = s3(shown, builder, client.with_allow_http(*allow_http));
+            Ok((store.map_err(refused)?, prefix.clone()))
         }
         ColdStorageConfig::Gcs { bucket, prefix, service_account } => {
             let (builder, is_loopback) = match service_account {
@@ -112,6 +114,24 @@ pub(crate) fn store(
             Ok((resumable(shown, builder.build().map_err(refused)?), prefix.clone()))
         }
     }
+}
+
+/// Creates a second client for multipart uploads, because only a default header gives their parts a content type. It
+/// uses the credentials of the first client, whose requests for credentials must not have that header.
+fn s3(
+    shown: String,
+    builder: AmazonS3Builder,
+    client: ClientOptions,
+) -> object_store::Result<Store> {
+    let typed = client.clone().with_default_content_type(CONTENT_TYPE);
+    let objects = builder.clone().with_client_options(typed).build()?;
+    let mut headers = HeaderMap::new();
+    headers.insert("content-type", HeaderValue::from_static(CONTENT_TYPE));
+    let parts = builder
+        .with_client_options(client.with_default_headers(headers))
+        .with_credentials(Arc::clone(objects.credentials()))
+        .build()?;
+    Ok(Store { shown, objects: Arc::new(objects), multipart: Some(Arc::new(parts)), folder: None })
 }
 
 fn resumable(shown: String, store: impl ObjectStore + MultipartStore) -> Store {

@@ -28,6 +28,14 @@ struct ProxyState {
     requests: u64,
     parts: u64,
     spoiled: u64,
+    /// The `content-type` headers of each `PUT`.
+    put_types: Vec<Vec<String>>,
+}
+
+impl ProxyState {
+    fn new(spoil: ProxyFault) -> Self {
+        Self { spoil, requests: 0, parts: 0, spoiled: 0, put_types: Vec::new() }
+    }
 }
 
 pub struct Proxy {
@@ -40,8 +48,7 @@ impl Proxy {
     pub async fn start(upstream: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let state = ProxyState { spoil: ProxyFault::Nothing, requests: 0, parts: 0, spoiled: 0 };
-        let state = Arc::new(Mutex::new(state));
+        let state = Arc::new(Mutex::new(ProxyState::new(ProxyFault::Nothing)));
         let shared = state.clone();
         let serving = tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
@@ -55,16 +62,18 @@ impl Proxy {
 
     /// Sets the fault. Returns the number of requests since the last change, and how many of them got a fault.
     pub fn set_fault(&self, spoil: ProxyFault) -> (u64, u64) {
-        let new = ProxyState { spoil, requests: 0, parts: 0, spoiled: 0 };
-        let before = std::mem::replace(&mut *self.state.lock().unwrap(), new);
+        let before = std::mem::replace(&mut *self.state.lock().unwrap(), ProxyState::new(spoil));
         (before.requests, before.spoiled)
     }
-}
 
-impl Proxy {
     /// Returns the number of multipart upload parts forwarded since the last [`Self::set_fault`].
     pub fn parts(&self) -> u64 {
         self.state.lock().unwrap().parts
+    }
+
+    /// Returns the `content-type` headers of each `PUT` since the last [`Self::set_fault`].
+    pub fn put_types(&self) -> Vec<Vec<String>> {
+        self.state.lock().unwrap().put_types.clone()
     }
 }
 
@@ -88,10 +97,13 @@ async fn head(stream: &mut TcpStream) -> std::io::Result<(String, Vec<u8>)> {
     }
 }
 
-fn length(head: &str) -> usize {
+fn headers<'a>(head: &'a str, wanted: &'a str) -> impl Iterator<Item = &'a str> {
     let lines = head.lines().filter_map(|line| line.split_once(':'));
-    let mut lengths = lines.filter(|(name, _)| name.eq_ignore_ascii_case("content-length"));
-    lengths.next().map_or(0, |(_, value)| value.trim().parse().unwrap())
+    lines.filter(move |(name, _)| name.eq_ignore_ascii_case(wanted)).map(|(_, value)| value.trim())
+}
+
+fn length(head: &str) -> usize {
+    headers(head, "content-length").next().map_or(0, |value| value.parse().unwrap())
 }
 
 async fn body(
@@ -114,6 +126,9 @@ async fn serve(
     let (spoil, number, no_more) = {
         let mut state = state.lock().unwrap();
         state.requests += 1;
+        if request.starts_with("PUT ") {
+            state.put_types.push(headers(&request, "content-type").map(str::to_owned).collect());
+        }
         let no_more =
             matches!(state.spoil, ProxyFault::Parts(most) if is_part && state.parts >= most);
         state.parts += u64::from(is_part && !no_more);

@@ -96,6 +96,18 @@ async fn throttling_and_lost_answers_lose_no_data() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn files_and_their_parts_are_uploaded_with_a_content_type() {
+    let (proxy, config) = proxied().await;
+    let cold = open(config);
+    let mut fence = cold.fence(0, 1).await.unwrap();
+    proxy.set_fault(ProxyFault::Nothing);
+    cold.upload(&mut fence, files().path(), 1, quiet()).await.unwrap();
+    assert_eq!(proxy.parts(), 3);
+    // Three parts, three small files and the manifest.
+    assert_eq!(proxy.put_types(), vec![["application/octet-stream"]; 7]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_interrupted_upload_sends_only_the_missing_parts() {
     let (proxy, config) = proxied().await;
     // With one call at a time, parts are sent in order.
