@@ -8,6 +8,7 @@ mod channel;
 pub mod guard;
 pub mod messages;
 mod proof;
+mod server;
 mod service;
 mod tls;
 
@@ -24,6 +25,7 @@ use uuid::Uuid;
 
 pub use channel::PeerChannel;
 pub use guard::{Caller, Guard, Guarded, Refusal};
+pub use server::serve;
 pub use service::ControlService;
 pub use tls::PeerTls;
 

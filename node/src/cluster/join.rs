@@ -7,17 +7,16 @@ use std::time::{Duration, Instant};
 
 use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
 use aeterna_cluster::gossip::{Facts, GossipConfig, Membership};
-use aeterna_cluster::peers::{Guard, Peers, PeersConfig, system_clock};
+use aeterna_cluster::peers::{self, Guard, Peers, PeersConfig, system_clock};
 use aeterna_cluster::router::Router;
 use aeterna_cluster::supervisor::rules::Rules;
 use aeterna_cluster::supervisor::{
     GossipAdapter, MembershipApi, Supervisor, SupervisorConfig, SupervisorParts,
 };
-use aeterna_proto::node_server::{Node, NodeServer};
+use aeterna_proto::node_server::Node;
 use aeterna_repo::RepoManager;
 use aeterna_repo::catalog::NodeStatus;
 use tokio_util::sync::CancellationToken;
-use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 
 use super::busy::Busy;
@@ -35,8 +34,6 @@ use crate::config::Config;
 use crate::stop::Stop;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Limit of concurrent calls per connection of another node.
-const CONCURRENT_CALLS: usize = 256;
 
 impl Opening {
     /// Joins the cluster: starts gossip, the Raft group's member, and the supervisor that opens the
@@ -206,23 +203,16 @@ impl Cluster {
         stop: Stop,
         ended: CancellationToken,
     ) {
-        let service = NodeServer::new(service)
-            .max_decoding_message_size(aeterna_cluster::peers::MAX_DATA_BYTES)
-            .max_encoding_message_size(aeterna_cluster::peers::MAX_DATA_BYTES);
-        let router = Server::builder()
-            .concurrency_limit_per_connection(CONCURRENT_CALLS)
-            .add_service(self.guard.wrap(service));
         // Tonic's own TCP options apply only to listeners that it creates, so they are set here.
         let incoming = TcpIncoming::from(calls.listener).with_nodelay(Some(true));
+        let served = match calls.certificates {
+            Some(certificates) => {
+                peers::serve(service, &self.guard, certificates.accept(incoming), ended)
+            }
+            None => peers::serve(service, &self.guard, incoming, ended),
+        };
         tokio::spawn(async move {
-            let ended = ended.cancelled_owned();
-            let served = match calls.certificates {
-                Some(certificates) => {
-                    router.serve_with_incoming_shutdown(certificates.accept(incoming), ended).await
-                }
-                None => router.serve_with_incoming_shutdown(incoming, ended).await,
-            };
-            if let Err(error) = served {
+            if let Err(error) = served.await {
                 tracing::error!(%error, "calls of other nodes cannot be answered any more; the node stops");
                 stop.fail(format!("calls of other nodes could not be answered any more: {error}"));
             }

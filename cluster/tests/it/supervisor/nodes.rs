@@ -11,14 +11,14 @@ use aeterna_cluster::consensus::{Consensus, ConsensusConfig};
 use aeterna_cluster::gossip::seal::{ClusterKey, ClusterKeys};
 use aeterna_cluster::gossip::{Facts, GossipConfig, Membership};
 use aeterna_cluster::name::{Epoch, NodeName, ShardId};
-use aeterna_cluster::peers::{ControlService, Guard, Peers, PeersConfig, system_clock};
+use aeterna_cluster::peers::{ControlService, Guard, Peers, PeersConfig, serve, system_clock};
 use aeterna_cluster::router::Router;
 use aeterna_cluster::shard_map::ShardMap;
 use aeterna_cluster::supervisor::rules::Rules;
 use aeterna_cluster::supervisor::{
     GossipAdapter, ShardHost, Supervisor, SupervisorConfig, SupervisorParts,
 };
-use aeterna_proto::node_server::{Node as NodeService, NodeServer};
+use aeterna_proto::node_server::Node as NodeService;
 use aeterna_proto::{
     ForwardRequest, ForwardResponse, ProposeRequest, ProposeResponse, RaftRequest, RaftResponse,
     ResumeRequest, ResumeResponse, SearchPart, SearchRequest, ShardMapRequest, ShardMapResponse,
@@ -29,7 +29,6 @@ use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::codegen::BoxStream;
-use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 use uuid::Uuid;
@@ -207,14 +206,9 @@ impl Nodes {
             proposals: Arc::clone(supervisor.proposals()),
         };
         let guard = Guard::new(&peers_config).unwrap();
-        let service = guard.wrap(NodeServer::new(Service(answers)));
-        let server = Server::builder();
         let stop = CancellationToken::new();
-        let stopped = stop.clone().cancelled_owned();
-        tokio::spawn(async move {
-            let incoming = TcpIncoming::from(listener);
-            server.serve_with_incoming_shutdown(service, incoming, stopped).await.unwrap();
-        });
+        let served = serve(Service(answers), &guard, TcpIncoming::from(listener), stop.clone());
+        tokio::spawn(async move { served.await.unwrap() });
         let facts = tokio::sync::watch::Sender::new(facts);
         let publishing =
             publish_facts(membership.clone(), router.clone(), host.clone(), facts.subscribe());
