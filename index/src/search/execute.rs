@@ -53,7 +53,7 @@ impl Searcher {
         let task = Task {
             request: request.clone(),
             serializer: write.map(Serializer::new),
-            workers: Workers::new(&self.pool, &self.turns, request.caller),
+            workers: Workers::new(&self.pool, &self.turns, request.caller).shared_by(request.share),
             closed_elsewhere: false,
             parts_elsewhere: false,
         };

@@ -11,6 +11,8 @@ use super::turns::{Turn, Turns};
 
 /// Time that a search works alone on a step before it wakes other threads. Waking them takes longer than most steps.
 const ALONE: Duration = Duration::from_micros(100);
+/// Upper bound of that time for a search that shares its query with others.
+const MAX_ALONE: Duration = Duration::from_millis(1);
 /// Time that a search works before it gives way to others.
 const TURN: Duration = Duration::from_millis(10);
 /// Maximum number of items that a thread takes at once while many are left, as a multiple of the minimum.
@@ -21,6 +23,7 @@ pub(crate) struct Workers<'a> {
     turns: &'a Turns,
     /// Number of the caller ([`SearchRequest::caller`](super::SearchRequest::caller)).
     caller: u64,
+    alone: Duration,
     /// Start of the search's current turn.
     since: Mutex<Instant>,
     /// Whether the search's own thread holds a processor while it only waits for the other threads.
@@ -41,7 +44,13 @@ struct Work<T, R> {
 impl<'a> Workers<'a> {
     pub(crate) fn new(pool: &'a ThreadPool, turns: &'a Turns, caller: u64) -> Self {
         let since = Mutex::new(Instant::now());
-        Self { pool, turns, caller, since, is_idle: AtomicBool::new(false) }
+        Self { pool, turns, caller, alone: ALONE, since, is_idle: AtomicBool::new(false) }
+    }
+
+    /// Sets the number of searches that share the work on the query. Each works alone that many times longer, so that
+    /// together they wake no more threads than one search would.
+    pub(crate) fn shared_by(self, searches: u32) -> Self {
+        Self { alone: ALONE.saturating_mul(searches).clamp(ALONE, MAX_ALONE), ..self }
     }
 
     /// Waits for the search's turn, which lasts until the drop. The search must wait for nothing else during it.
@@ -88,7 +97,7 @@ impl<'a> Workers<'a> {
         };
         let (started, mut mine) = (Instant::now(), state());
         let mut is_left = true;
-        while is_left && started.elapsed() < ALONE {
+        while is_left && started.elapsed() < self.alone {
             is_left = step(&mut mine);
         }
         if is_left {
@@ -211,6 +220,16 @@ mod tests {
             }
         }
         assert!(turns.spare().is_some() && turns.spare().is_some());
+    }
+
+    #[test]
+    fn a_search_that_shares_its_query_still_gets_help_with_long_steps() {
+        let pool = ThreadPoolBuilder::new().num_threads(2).build().unwrap();
+        let turns = Turns::new(2);
+        let workers = Workers::new(&pool, &turns, 0).shared_by(u32::MAX);
+        let made = made(&workers, 100, Duration::from_millis(1));
+        let threads: HashSet<ThreadId> = made.iter().map(|made| made.1).collect();
+        assert_eq!(threads.len(), 2);
     }
 
     #[test]
