@@ -1,4 +1,4 @@
-//! Tests that an index recovers if the process dies at a fail point, whichever time the script reaches it.
+//! Kills a process at each fail point of a script of operations, and checks that its index recovers.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
