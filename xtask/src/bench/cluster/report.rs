@@ -15,11 +15,11 @@ const END: &str = "<!-- written by `cargo xtask bench cluster`: end -->";
 /// Maximum additional time in milliseconds for a forwarded request.
 const FORWARD: f64 = 1.0;
 /// Targets for a search on several nodes, compared with one node: (ratio of processor time, additional milliseconds).
-const SCATTER: (f64, f64) = (1.3, 2.0);
+const SCATTER: (f64, f64) = (1.2, 2.0);
 /// Maximum time in seconds from the heartbeat timeout until all shards are assigned.
 const OWNED: f64 = 2.0;
 /// Targets for a restore: (minimum bytes of index per second, maximum seconds for the large repository).
-const RESTORE: (f64, f64) = (150e6, 5.0);
+const RESTORE: (f64, f64) = (250e6, 5.0);
 /// Maximum ratio of the bytes that rebalancing moves to the theoretical minimum.
 const MOVED: f64 = 1.1;
 /// Maximum result of [`growth`]: linear, with a margin for noise.
