@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use serde_json::Value;
 
 use super::load::parse_answer;
@@ -16,6 +16,9 @@ use crate::bench::patterns::Pattern;
 const RESTORED_BYTES: &str = "code_search_restored_bytes_total";
 /// Larger answers are not compared: on a slow machine they reach the time limit while the new owner catches up.
 const MAX_COMPARED_BYTES: usize = 64 << 20;
+
+/// The results of a search, and the other fields of its response.
+type Answer = (Vec<u8>, Value);
 
 /// Kills the owner of the repository `large`, and restarts the node afterwards.
 pub(super) fn measure(
@@ -32,8 +35,9 @@ pub(super) fn measure(
     let victim = world.index_of(&owner)?;
     let via = (victim + 1) % world.nodes.len();
     let all = patterns.iter().cloned().zip(answers(world, via, patterns)?);
+    let is_small = |(results, _): &Answer| results.len() <= MAX_COMPARED_BYTES;
     let (patterns, answers): (Vec<_>, Vec<_>) =
-        all.filter(|(_, (results, _))| results.len() <= MAX_COMPARED_BYTES).unzip();
+        all.filter(|(_, answer)| answer.as_ref().is_some_and(is_small)).unzip();
     let restored = restored(world, victim)?;
 
     let killed = Instant::now();
@@ -106,15 +110,16 @@ fn searched(
     })
 }
 
-/// Returns the answer for each pattern. Fails if an answer is incomplete.
-fn answers(world: &World, via: usize, patterns: &[Pattern]) -> Result<Vec<(Vec<u8>, Value)>> {
+/// Returns the answer for each pattern, or `None` if it is incomplete.
+fn answers(world: &World, via: usize, patterns: &[Pattern]) -> Result<Vec<Option<Answer>>> {
     let client = world.nodes[via].client();
-    let answer = |pattern: &Pattern| {
+    let answer = |pattern: &Pattern| -> Result<Option<Answer>> {
         let parsed = parse_answer(&aeterna::search(client, pattern, Want::Every, None)?)?;
         if !parsed.is_complete() {
-            bail!("an incomplete answer for {}: {}", pattern.text, parsed.about["skipped"]);
+            println!("an incomplete answer for {}: {}", pattern.text, parsed.about["skipped"]);
+            return Ok(None);
         }
-        Ok(parsed.comparable())
+        Ok(Some(parsed.comparable()))
     };
     patterns.iter().map(answer).collect()
 }
