@@ -22,6 +22,7 @@ struct Target<'a> {
 
 /// Alternates between the nodes, so that other load on the machine affects both.
 pub(super) fn measure(world: &World, parts: &[Part]) -> Result<Vec<Forward>> {
+    world.quiet()?;
     let targets = targets(world, parts)?;
     let file = |target: &Target| vec![("path", target.part.file.clone())];
     let rows = [

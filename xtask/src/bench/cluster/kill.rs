@@ -27,6 +27,7 @@ pub(super) fn measure(
     patterns: &[Pattern],
     cold_storage: &str,
 ) -> Result<Killed> {
+    world.quiet()?;
     world.settled(0)?;
     world.uploaded()?;
     let number = shard_of(world, large)?;

@@ -198,6 +198,7 @@ impl<'a> Bench<'a> {
         let world = World::start(&self.binary, &self.folder.join(name), backing, size)?;
         world.fill(parts)?;
         world.settled(0)?;
+        world.quiet()?;
         section.done();
         Ok(world)
     }

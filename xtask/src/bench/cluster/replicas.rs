@@ -16,6 +16,7 @@ const MARGIN: Duration = Duration::from_secs(3);
 pub(super) fn measure(world: &mut World, expectations: &[Expectation]) -> Result<Replicas> {
     let mut kills = Vec::new();
     for victim in ["the leader", "another node"] {
+        world.quiet()?;
         world.settled(0)?;
         world.copied()?;
         let leader = world.leader()?;

@@ -14,6 +14,7 @@ const MARGIN: Duration = Duration::from_secs(3);
 /// Takes each node out of the load balancer when it is told to stop, as Kubernetes does. The next node follows once
 /// `aeterna cluster status` would succeed: the node is back, and every shard has its copies.
 pub(super) fn measure(world: &mut World, expectations: &[Expectation]) -> Result<Rolling> {
+    world.quiet()?;
     world.settled(0)?;
     world.copied()?;
     let rotation = Rotation::without(world, &[]);

@@ -1,8 +1,8 @@
 //! Compares searches on several nodes with searches on one node that has the same repositories.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use serde_json::Value;
 
 use super::load::parse_answer;
@@ -15,13 +15,6 @@ use crate::bench::patterns::Pattern;
 
 /// The report uses each search's best time and the median processor time of these passes.
 const PASSES: usize = 3;
-/// How long the nodes' background load is sampled.
-const IDLE: Duration = Duration::from_secs(4);
-
-/// Nodes count as idle if together they use at most this many processor seconds per second.
-const QUIET: f64 = 0.1;
-/// Longest wait for background work after indexing.
-const QUIET_DEADLINE: Duration = Duration::from_secs(600);
 
 pub(super) struct Set<'a> {
     pub(super) name: &'static str,
@@ -36,7 +29,7 @@ struct Pass {
 
 /// Alternates between the clusters, so that other load on the machine affects both.
 pub(super) fn measure(several: &World, one: &World, sets: &[Set]) -> Result<Scatter> {
-    let idle = (quiet(several)?, quiet(one)?);
+    let idle = (several.quiet()?, one.quiet()?);
     let mut rows = Vec::new();
     for set in sets {
         let same = same(several, one, set)?;
@@ -69,42 +62,15 @@ pub(super) fn measure(several: &World, one: &World, sets: &[Set]) -> Result<Scat
     Ok(Scatter { nodes: several.nodes.len(), passes: PASSES, rows, idle })
 }
 
-fn cpu(world: &World) -> Result<f64> {
-    world.running().map(|node| node.cpu()).sum()
-}
-
-/// Returns the processor seconds per second that the nodes use without searches.
-fn idle(world: &World) -> Result<f64> {
-    let (before, begun) = (cpu(world)?, Instant::now());
-    std::thread::sleep(IDLE);
-    Ok((cpu(world)? - before) / begun.elapsed().as_secs_f64())
-}
-
-/// Waits until background work after indexing is finished, and returns the remaining load.
-fn quiet(world: &World) -> Result<f64> {
-    let until = Instant::now() + QUIET_DEADLINE;
-    loop {
-        let idle = idle(world)?;
-        if idle <= QUIET {
-            return Ok(idle);
-        }
-        if Instant::now() > until {
-            bail!(
-                "the nodes still use {idle:.2} processor seconds per second without any requests"
-            );
-        }
-    }
-}
-
 fn pass(world: &World, set: &Set) -> Result<Pass> {
     let client = world.running().next().context("no node runs")?.client();
-    let before = cpu(world)?;
+    let before = world.cpu()?;
     let mut times = Vec::with_capacity(set.patterns.len());
     for pattern in set.patterns {
         let answer = aeterna::search(client, pattern, set.want, None)?;
         times.push(answer.elapsed);
     }
-    Ok(Pass { times, cpu: cpu(world)? - before })
+    Ok(Pass { times, cpu: world.cpu()? - before })
 }
 
 /// Returns how many patterns have the same counts of documents, lines and matches on both clusters, and warms up

@@ -23,6 +23,12 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(180);
 const INDEX_DEADLINE: Duration = Duration::from_secs(1800);
 /// Interval between polls during indexing. It is long because each poll lists all repositories.
 const INDEXING_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long the nodes' background load is sampled.
+const LOAD_SAMPLE: Duration = Duration::from_secs(6);
+/// Nodes count as idle if together they use at most this many processor seconds per second.
+const IDLE_LOAD: f64 = 0.2;
+/// Longest wait for background work after indexing.
+const IDLE_DEADLINE: Duration = Duration::from_secs(600);
 
 /// Storage that outlives the nodes.
 pub(crate) enum Backing {
@@ -199,6 +205,32 @@ impl World {
             let all = status["unhealthyShards"].as_array().is_some_and(Vec::is_empty);
             Ok((all && alive == running).then_some(()))
         })
+    }
+
+    /// Returns the processor time that all nodes have used, in seconds.
+    pub(crate) fn cpu(&self) -> Result<f64> {
+        self.running().map(Node::cpu).sum()
+    }
+
+    /// Waits until the nodes have finished merging, recompressing and uploading segments. Returns the processor seconds
+    /// per second that they still use.
+    pub(crate) fn quiet(&self) -> Result<f64> {
+        let until = Instant::now() + IDLE_DEADLINE;
+        loop {
+            self.uploaded()?;
+            let (before, begun) = (self.cpu()?, Instant::now());
+            std::thread::sleep(LOAD_SAMPLE);
+            let load = (self.cpu()? - before) / begun.elapsed().as_secs_f64();
+            if load <= IDLE_LOAD {
+                return Ok(load);
+            }
+            if Instant::now() > until {
+                bail!(
+                    "the nodes still use {load:.2} processor seconds per second without any requests"
+                );
+            }
+            poll_pause()?;
+        }
     }
 
     pub(crate) fn uploaded(&self) -> Result<()> {
