@@ -10,7 +10,8 @@ use std::time::Duration;
 use aeterna_cluster::gossip::seal::{ClusterKey, ClusterKeys};
 use aeterna_cluster::gossip::{Facts, GossipConfig, Membership};
 use aeterna_cluster::name::ShardId;
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
+use tokio::time::{Instant, sleep, sleep_until};
 use uuid::Uuid;
 
 use crate::Model;
@@ -18,8 +19,11 @@ use crate::sizes::splitmix64;
 
 /// The gossip interval in production.
 const INTERVAL: Duration = Duration::from_millis(500);
-/// The model's gossip interval is this time multiplied by the number of nodes, and at least [`INTERVAL`].
-const INTERVAL_PER_NODE: Duration = Duration::from_millis(10);
+/// The model's gossip interval is this time for each pair of nodes, and at least [`INTERVAL`]: in every interval, each
+/// node sends and reads the heartbeats of all others.
+const INTERVAL_PER_PAIR: Duration = Duration::from_micros(70);
+/// A measurement that takes this many times as long as planned is invalid, because the machine is overloaded.
+const MAX_SLOWDOWN: f64 = 1.2;
 /// Maximum number of intervals until all nodes have heard of each other.
 const MAX_INTERVALS: u32 = 200;
 /// Length of the measurement, in gossip intervals.
@@ -38,16 +42,22 @@ struct Gossiper {
 
 /// Returns the mean number of bytes that a node sends in a second, once all nodes have heard of each other.
 pub async fn bytes_per_second(model: Model, shards: &[u64]) -> Result<f64> {
-    let interval = INTERVAL.max(INTERVAL_PER_NODE * model.nodes);
+    let interval = INTERVAL.max(INTERVAL_PER_PAIR * model.nodes * model.nodes);
     let mut nodes = start(model, shards, interval).await?;
     all_know_each_other(&nodes, interval).await?;
-    let before = sent(&nodes);
+    let (before, begun) = (sent(&nodes), Instant::now());
     for round in 0..MEASURED {
         change_facts(&mut nodes, u64::from(round)).await;
-        tokio::time::sleep(interval).await;
+        sleep_until(begun + interval * (round + 1)).await;
     }
     let bytes = sent(&nodes) - before;
-    Ok(bytes as f64 / f64::from(model.nodes) / f64::from(MEASURED) / INTERVAL.as_secs_f64())
+    let intervals = begun.elapsed().div_duration_f64(interval);
+    ensure!(
+        intervals <= f64::from(MEASURED) * MAX_SLOWDOWN,
+        "this machine is too slow for {} nodes: {MEASURED} gossip intervals took as long as {intervals:.1}",
+        model.nodes
+    );
+    Ok(bytes as f64 / f64::from(model.nodes) / intervals / INTERVAL.as_secs_f64())
 }
 
 async fn start(model: Model, shards: &[u64], interval: Duration) -> Result<Vec<Gossiper>> {
@@ -74,6 +84,8 @@ async fn start(model: Model, shards: &[u64], interval: Duration) -> Result<Vec<G
             join.push(membership.address().to_string());
         }
         nodes.push(Gossiper { membership, facts });
+        // Spread the nodes' rounds over the interval, so that they do not all need a processor at once.
+        sleep(interval / model.nodes).await;
     }
     Ok(nodes)
 }
@@ -101,7 +113,7 @@ fn facts(model: Model, shards: &[u64], number: u32) -> Facts {
 
 async fn all_know_each_other(nodes: &[Gossiper], interval: Duration) -> Result<()> {
     for _ in 0..MAX_INTERVALS {
-        tokio::time::sleep(interval).await;
+        sleep(interval).await;
         let knows_all = |node: &Gossiper| {
             let peers = Arc::clone(&node.membership.peers().borrow());
             peers.values().filter(|peer| peer.alive()).count() == nodes.len()
