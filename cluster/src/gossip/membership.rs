@@ -369,7 +369,9 @@ fn read_state(chitchat: &Chitchat, observer: &Observer) -> Vec<NodeSample> {
     let states = chitchat.node_states().iter();
     let samples = states.map(|(id, state)| {
         let known = observer.version(id);
-        let values = state.key_values_including_deleted();
+        let has_changed = state.max_version() > known;
+        let values =
+            has_changed.then(|| state.key_values_including_deleted()).into_iter().flatten();
         let updates = values.filter(|(_, value)| value.version > known && !value.is_deleted());
         NodeSample {
             id: id.clone(),
