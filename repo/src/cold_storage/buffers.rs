@@ -17,7 +17,7 @@ pub(crate) struct Buffer {
 }
 
 impl Buffers {
-    /// Returns an empty buffer.
+    /// Returns an empty buffer, which reuses the memory of a spare one if there is any.
     pub(super) fn take(&self) -> Buffer {
         let mut shared = self.0.lock();
         let spare = shared.upgrade().unwrap_or_default();

@@ -263,7 +263,9 @@ impl Calls {
         let length = usize::try_from(range.end - range.start).unwrap_or_default();
         let found = self.store.get_opts(path, GetOptions::new().with_range(Some(range))).await?;
         if matches!(found.payload, GetResultPayload::File(..)) {
-            // A local file would be streamed in small chunks, each with a switch of threads.
+            // A local file is read whole: a stream would switch threads for each small chunk. That read allocates its
+            // own memory, so the reused memory is freed first.
+            buffer.bytes = Vec::new();
             buffer.bytes = found.bytes().await?.into();
             return Ok(buffer);
         }

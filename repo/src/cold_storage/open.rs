@@ -19,7 +19,7 @@ use super::{ColdError, ColdLimits, ColdStorageConfig, key_files};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Retries of an HTTP request inside `object_store`. A part of a multipart upload can only be retried at this level.
 const REQUEST_RETRIES: usize = 2;
-/// Content type of uploads to S3. SeaweedFS compresses what has no type, and then takes five times as long to send it.
+/// Content type of uploads to S3. SeaweedFS compresses uploads without a content type, which slows down restores.
 const CONTENT_TYPE: &str = "application/octet-stream";
 
 pub(crate) fn store(
