@@ -47,8 +47,8 @@ impl<'a> Workers<'a> {
         Self { pool, turns, caller, alone: ALONE, since, is_idle: AtomicBool::new(false) }
     }
 
-    /// Sets the number of searches that share the work on the query. Each works alone that many times longer, so that
-    /// together they wake no more threads than one search would.
+    /// Sets the number of searches that share the work on the query. Each has a smaller part of the work, and works
+    /// alone that many times longer before it wakes other threads.
     pub(crate) fn shared_by(self, searches: u32) -> Self {
         Self { alone: ALONE.saturating_mul(searches).clamp(ALONE, MAX_ALONE), ..self }
     }
