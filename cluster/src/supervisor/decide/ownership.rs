@@ -1,6 +1,6 @@
 //! Decides which nodes are members, and which of them owns each shard.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Situation;
 use crate::name::{NodeName, ShardId};
@@ -80,9 +80,16 @@ pub(super) fn owners(situation: &Situation) -> Vec<Command> {
 
 /// Returns a plan with a few rebalancing moves. Nodes on probation get no shards.
 fn balance(situation: &Situation, mut nodes: Nodes) -> Plan {
+    let is_steady =
+        |name: &NodeName| situation.memory.is_past_probation(name, situation.now, situation.rules);
+    let shards = situation.map.shards().iter();
+    let holders: BTreeSet<&NodeName> =
+        shards.flat_map(|shard| shard.owner.iter().chain(&shard.replicas)).collect();
+    // An empty node on probation has no share yet. With one, the others would seem overloaded, and would exchange
+    // shards that move again when the probation ends.
+    nodes.retain(|name, _| is_steady(name) || holders.contains(name));
     for (name, node) in &mut nodes {
-        let is_steady = situation.memory.is_past_probation(name, situation.now, situation.rules);
-        if node.state == NodeState::Active && !is_steady {
+        if node.state == NodeState::Active && !is_steady(name) {
             node.state = NodeState::Full;
         }
     }

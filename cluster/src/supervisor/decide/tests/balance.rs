@@ -77,6 +77,26 @@ fn a_new_node_gets_its_share_when_it_has_run_for_a_while() {
 }
 
 #[test]
+fn old_nodes_exchange_no_shards_while_new_nodes_are_on_probation() {
+    let mut world = TestCluster::balancing(3, 60, 1);
+    world.rules.rebalance_interval = secs(5);
+    for shard in world.owned(2).into_iter().take(3) {
+        let seen = world.map.shard(shard).unwrap().epoch;
+        world.map.apply(Command::BeginMove { shard, seen, to: name(0) });
+        world.map.apply(Command::EndMove { shard, seen });
+    }
+    assert_eq!(world.simulate_for(secs(20)), 0);
+    assert_eq!(world.shares(3), [23, 20, 17]);
+    world.hear(3);
+    world.hear(4);
+    assert_eq!(world.simulate_for(secs(29)), 0);
+    let moves = world.simulate_for(secs(60));
+    let received = world.owned(3).len() + world.owned(4).len();
+    assert!(received >= 18, "{:?}", world.shares(5));
+    assert_eq!(moves, received);
+}
+
+#[test]
 fn all_nodes_have_their_share_after_a_rolling_restart() {
     for copies in [1, 2] {
         let mut world = TestCluster::balancing(3, 16, copies);
