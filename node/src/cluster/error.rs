@@ -16,7 +16,7 @@ pub enum OperationError {
     },
     /// The size of a shard is unknown until it is served.
     #[error(
-        "{0} shards are not served yet; balance the nodes when they are (`aeterna cluster status` shows what they wait for)"
+        "some shards are not served yet ({0} in all); balance the nodes when they are (`aeterna cluster status` shows what they wait for)"
     )]
     ShardsRestoring(usize),
     #[error(
