@@ -206,6 +206,7 @@ impl Gathering<'_> {
     fn handle_begin(&mut self, source: usize, begin: Begin) -> Result<(), GatherError> {
         let Begin { map_version, mut away, pinned } = begin;
         self.gather.begin(source, pinned);
+        self.reported_map_version = self.reported_map_version.max(map_version);
         // A node may send this message again. Ignore shards that have already been reassigned.
         away.retain(|away| self.plan.assignments[source].shards.contains_key(&away.shard));
         if !away.is_empty() {
@@ -213,7 +214,7 @@ impl Gathering<'_> {
             self.cancel_hedges(source, "failed");
         }
         let shards: Vec<u32> = away.iter().map(|away| away.shard).collect();
-        let left = self.reassign(source, &shards, map_version);
+        let left = self.reassign(source, &shards);
         let assignment = &mut self.plan.assignments[source];
         assignment.shards.retain(|shard, _| !shards.contains(shard));
         away.retain(|away| left.contains(&away.shard));
@@ -244,7 +245,7 @@ impl Gathering<'_> {
             return self.take_over(source);
         }
         let shards: Vec<u32> = self.plan.assignments[source].shards.keys().copied().collect();
-        let left = self.reassign(source, &shards, 0);
+        let left = self.reassign(source, &shards);
         if left.is_empty() || left.len() < shards.len() {
             tracing::info!(%node, shards = shards.len(), "asking other holders of the shards");
             self.gather.leave_out(source);
@@ -277,15 +278,16 @@ impl Gathering<'_> {
     }
 
     /// Asks other nodes for shards that a node failed to search. Returns the shards that no other
-    /// node holds. `version` is a version of the shard map that is known to exist.
-    fn reassign(&mut self, source: usize, shards: &[u32], version: u64) -> Vec<u32> {
+    /// node holds.
+    fn reassign(&mut self, source: usize, shards: &[u32]) -> Vec<u32> {
         let assignment = self.plan.assignments[source].clone();
         let is_late = Instant::now() >= self.until;
         if shards.is_empty() || is_late || assignment.tried.len() + 1 >= MAX_TRIES {
             return shards.to_vec();
         }
+        let used_version = self.cluster.router().map().version();
         let (mut assignments, mut left) = plan::replacements(self.cluster, &assignment, shards);
-        if !left.is_empty() && self.refresh_map(version) {
+        if !left.is_empty() && self.refresh_map() > used_version {
             let (others, nobody) = plan::replacements(self.cluster, &assignment, &left);
             assignments.extend(others);
             left = nobody;
@@ -303,19 +305,17 @@ impl Gathering<'_> {
         source
     }
 
-    /// Fetches a newer shard map if there is one; returns whether it did.
-    fn refresh_map(&self, version: u64) -> bool {
+    /// Fetches a newer shard map if one is known to exist. Returns the version that this node has now.
+    fn refresh_map(&self) -> u64 {
         let router = self.cluster.router();
-        let have = router.map().version();
-        let wanted = router.newest_gossiped_version().max(version);
-        if wanted <= have {
-            return false;
+        let wanted = router.newest_gossiped_version().max(self.reported_map_version);
+        if wanted > router.map().version() {
+            let left = self.until.saturating_duration_since(Instant::now()).min(REFRESH_TIMEOUT);
+            if let Err(error) = self.runtime.block_on(router.refresh(wanted, left)) {
+                tracing::debug!(%error, "no newer shard map");
+            }
         }
-        let left = self.until.saturating_duration_since(Instant::now()).min(REFRESH_TIMEOUT);
-        if let Err(error) = self.runtime.block_on(router.refresh(wanted, left)) {
-            tracing::debug!(%error, "no newer shard map");
-        }
-        router.map().version() > have
+        router.map().version()
     }
 
     /// Starts hedged calls if this node is slow and most others are not.

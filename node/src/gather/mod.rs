@@ -142,6 +142,7 @@ pub fn search(
         page,
         calls: Vec::new(),
         away: Vec::new(),
+        reported_map_version: 0,
         progress: None,
         // History searches are not hedged: copies of shards have no history, so their answers
         // would be incomplete.
@@ -206,6 +207,8 @@ struct Gathering<'a> {
     calls: Vec<Call>,
     /// Shards that no queried node serves.
     away: Vec<UnservedShard>,
+    /// The newest version of the shard map that a queried node has. Gossip may not show it yet.
+    reported_map_version: u64,
     /// Progress of all nodes, until the sink has received it.
     progress: Option<Progress>,
     /// How long a node may take for its first results before it counts as slow.
