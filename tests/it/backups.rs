@@ -74,7 +74,12 @@ fn a_backup_succeeds_after_one_that_was_killed() {
     command.args(["backup", "--quiet", "--limit-upload", "100"]).arg(&large);
     let killed = Started(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
     let begun = Instant::now();
-    let locks = || fs::read_dir(backups.path("snapshots/locks")).unwrap().count();
+    // restic writes a lock under a temporary name first. Such a file locks nothing, and a kill leaves it behind.
+    let locks = || {
+        let files = fs::read_dir(backups.path("snapshots/locks")).unwrap();
+        let names = files.map(|file| file.unwrap().file_name());
+        names.filter(|name| !name.to_string_lossy().contains("-tmp-")).count()
+    };
     while locks() == 0 {
         assert!(begun.elapsed() < PATIENCE, "restic does not lock its repository");
         std::thread::sleep(Duration::from_millis(20));
