@@ -48,6 +48,8 @@ migrations! {
     "20261226000058_alerts",
     "20261226000059_alert_progress",
     "20261226000060_alert_baselines",
+    "20261227000001_token_owners",
+    "20261227000002_alert_pauses",
 }
 
 const FIRST_RELEASE: i64 = 20_261_122_000_012;
