@@ -20,16 +20,16 @@ const INPUT_DEADLINE_SECONDS: u32 = 20;
 const MEMORY_LIMIT: u32 = 2048;
 
 /// Folders with code that the targets run.
-const FUZZED: [&str; 5] = ["syntax", "index", "cluster", "proto", "fuzz"];
+const FUZZED: [&str; 5] = ["syntax", "index", "cluster", "proto", "tests/fuzz"];
 /// File in the target folder with the [`sources`] of the last successful run.
 const PASSED: &str = "passed";
 
-/// Runs every target of `fuzz/` for `seconds`, and fails if one finds a problem. Inputs that reach new code are kept in
+/// Runs every target of `tests/fuzz/` for `seconds`, and fails if one finds a problem. Inputs that reach new code are kept in
 /// the target folder as the start of the next run.
 ///
 /// With `skip_unchanged`, nothing is run if the sources have passed before.
 pub(super) fn check(root: &Path, seconds: u32, skip_unchanged: bool) -> Result<()> {
-    let folder = root.join("fuzz");
+    let folder = root.join("tests/fuzz");
     let target = match std::env::var_os("CARGO_TARGET_DIR") {
         Some(target) => Path::new(&target).join("fuzz"),
         None => root.join("target/fuzz"),
@@ -68,7 +68,7 @@ pub(super) fn check(root: &Path, seconds: u32, skip_unchanged: bool) -> Result<(
             ]),
         )
         .with_context(|| {
-            format!("fuzz target {name} found something: see fuzz/artifacts/{name}, and keep it in fuzz/corpus/{name}")
+            format!("fuzz target {name} found something: see tests/fuzz/artifacts/{name}, and keep it in tests/fuzz/corpus/{name}")
         })?;
         section.done();
     }
