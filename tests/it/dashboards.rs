@@ -6,21 +6,17 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::services;
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::harness::{Cluster, Git, Request, Server, escape, free_address};
 
-/// Variable with the folder of `prometheus` and `promtool`.
-const PROMETHEUS: &str = "AETERNA_TEST_PROMETHEUS";
 /// Duration of the load before the panels are checked.
 const LOAD: Duration = Duration::from_secs(12);
 
 fn program(name: &str) -> PathBuf {
-    let folder = std::env::var_os(PROMETHEUS).unwrap_or_else(|| {
-        panic!("{PROMETHEUS} is not set: run `cargo xtask test`, which finds Prometheus")
-    });
-    Path::new(&folder).join(name)
+    Path::new(&services::require(services::PROMETHEUS)).join(name)
 }
 
 fn deploy(path: &str) -> PathBuf {

@@ -6,6 +6,7 @@ use anyhow::Result;
 use crate::npm_server::NpmServer;
 use crate::servers::random_hex;
 
+const SCRIPT: &str = "azure/azure.mjs";
 const ACCOUNT: &str = "tests";
 const CONTAINER: &str = "aeterna";
 
@@ -16,11 +17,15 @@ pub(crate) struct Azure {
 }
 
 impl Azure {
+    pub(crate) fn prepare() -> Result<()> {
+        NpmServer::prepare(SCRIPT)
+    }
+
     /// Installs the emulator on first use.
     pub(crate) fn start() -> Result<Self> {
         // Hexadecimal digits are also valid base64.
         let key = random_hex(32)?;
-        let server = NpmServer::start("Azurite", "azure/azure.mjs", |command, port| {
+        let server = NpmServer::start("Azurite", SCRIPT, |command, port| {
             command.env("AZURE_ACCOUNT", ACCOUNT).env("AZURE_CONTAINER", CONTAINER);
             command.env("AZURE_KEY", &key);
             format!("http://127.0.0.1:{port}/{ACCOUNT}/{CONTAINER}?restype=container&comp=list")
@@ -32,9 +37,5 @@ impl Azure {
     /// it.
     pub(crate) fn url(&self) -> String {
         format!("http://{ACCOUNT}:{}@127.0.0.1:{}/{CONTAINER}", self.key, self.server.port)
-    }
-
-    pub(crate) fn version(&self) -> &str {
-        &self.server.packages
     }
 }

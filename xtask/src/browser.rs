@@ -15,8 +15,8 @@ const CHROMIUM: DebianProgram = DebianProgram {
 
 pub(crate) struct Browser {
     pub(crate) program: PathBuf,
-    /// The packages of `tests/browser/package.json`.
-    pub(crate) modules: npm::Modules,
+    /// Folder with the packages of `tests/browser/package.json`.
+    pub(crate) modules: PathBuf,
 }
 
 impl Browser {

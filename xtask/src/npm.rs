@@ -6,48 +6,33 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use crate::{children, paths};
+use crate::{children, paths, tools};
 
 const PACKAGE_FILES: [&str; 2] = ["package.json", "package-lock.json"];
 
-pub(crate) struct Modules {
-    /// The `node_modules` folder.
-    pub(crate) folder: PathBuf,
-    /// Names and versions, such as `oidc-provider 9.5.2`.
-    pub(crate) packages: String,
-}
-
-/// Returns the packages that the `package.json` in a folder lists, and installs them if necessary.
-pub(crate) fn modules(scripts: &Path) -> Result<Modules> {
+/// Returns the `node_modules` with the packages that the `package.json` in a folder lists, and installs them if
+/// necessary.
+pub(crate) fn modules(scripts: &Path) -> Result<PathBuf> {
     let packages = packages(&scripts.join(PACKAGE_FILES[0]))?;
-    let tools = paths::cache()?.join("tools");
-    let target = tools.join(packages.replace(", ", "-").replace(' ', "-"));
+    let name = packages.replace(", ", "-").replace(' ', "-");
+    let target = tools::cached(&name, |partial| {
+        println!("installing {packages} from npm");
+        fs::create_dir(partial)?;
+        for file in PACKAGE_FILES {
+            fs::copy(scripts.join(file), partial.join(file))?;
+        }
+        let mut npm = Command::new(program("npm")?);
+        npm.current_dir(partial).args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+        children::run(npm.arg("--loglevel=error"))
+    })?;
     let folder = target.join("node_modules");
-    if folder.is_dir() {
-        return Ok(Modules { folder, packages });
-    }
-    println!("installing {packages} from npm");
-    // Installs into a temporary folder, so that an interrupted run does not leave an incomplete one under the final
-    // name.
-    let partial = tools.join(format!("npm-partial-{}", std::process::id()));
-    fs::create_dir_all(&partial)?;
-    for file in PACKAGE_FILES {
-        fs::copy(scripts.join(file), partial.join(file))?;
-    }
-    let mut npm = Command::new(program("npm")?);
-    npm.current_dir(&partial).args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
-    children::run(npm.arg("--loglevel=error"))
-        .with_context(|| format!("{packages} could not be installed into {}", target.display()))?;
-    if fs::rename(&partial, &target).is_err() {
-        // Another run has finished first.
-        fs::remove_dir_all(&partial)?;
-    }
     if !folder.is_dir() {
         bail!("npm has not made {}", folder.display());
     }
-    Ok(Modules { folder, packages })
+    Ok(folder)
 }
 
+/// Returns names and versions, such as `oidc-provider 9.5.2`.
 fn packages(file: &Path) -> Result<String> {
     let text =
         fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;

@@ -1,8 +1,9 @@
 //! Runs a Node.js server for one test run, on a free loopback port.
 
+use std::path::PathBuf;
 use std::process::Command;
 
-use aeterna_testkit::free_ports;
+use aeterna_testkit::free_runner_ports;
 use anyhow::{Context, Result};
 use nix::sys::signal::Signal;
 
@@ -17,10 +18,14 @@ pub(crate) struct NpmServer {
     _server: Server,
     _folder: Folder,
     pub(crate) port: u16,
-    pub(crate) packages: String,
 }
 
 impl NpmServer {
+    /// Installs the packages of a script below `tests/servers`.
+    pub(crate) fn prepare(script: &str) -> Result<()> {
+        with_modules(script).map(drop)
+    }
+
     /// Starts a script below `tests/servers`, and installs the packages of the `package.json` beside it if necessary.
     /// The script's arguments are a port and the folder of the packages. `prepare` can change its command, and returns
     /// a URL that responds once the server is ready.
@@ -29,20 +34,26 @@ impl NpmServer {
         script: &str,
         prepare: impl Fn(&mut Command, u16) -> String,
     ) -> Result<Self> {
-        let script = paths::workspace()?.join("tests/servers").join(script);
-        let scripts = script.parent().context("a script without a folder")?;
-        let (node, modules) = (npm::program("node")?, npm::modules(scripts)?);
+        let node = npm::program("node")?;
+        let (script, modules) = with_modules(script)?;
         let folder = Folder::new(&format!("aeterna-test-{name}-"))?;
         let mut server = Server::new(name, Signal::SIGTERM);
         let (port, running) = attempt(STARTS_TRIED, || {
-            let [port] = free_ports::<1>()?;
+            let [port] = free_runner_ports::<1>()?;
             let mut command = as_account(None, &node);
-            command.arg(&script).arg(port.to_string()).arg(&modules.folder);
+            command.arg(&script).arg(port.to_string()).arg(&modules);
             let ready = prepare(&mut command, port);
             Ok((port, start_http(&mut command, &ready, &folder.join("log"))?))
         })
         .with_context(|| format!("{name} does not start"))?;
         server.runs(running);
-        Ok(Self { _server: server, _folder: folder, port, packages: modules.packages })
+        Ok(Self { _server: server, _folder: folder, port })
     }
+}
+
+/// Returns the path of a script, and the folder of its packages.
+fn with_modules(script: &str) -> Result<(PathBuf, PathBuf)> {
+    let script = paths::workspace()?.join("tests/servers").join(script);
+    let modules = npm::modules(script.parent().context("a script without a folder")?)?;
+    Ok((script, modules))
 }

@@ -4,22 +4,24 @@ use anyhow::Result;
 
 use crate::npm_server::NpmServer;
 
+const SCRIPT: &str = "openid.mjs";
+
 pub(crate) struct OpenId(NpmServer);
 
 impl OpenId {
+    pub(crate) fn prepare() -> Result<()> {
+        NpmServer::prepare(SCRIPT)
+    }
+
     /// Installs the provider on first use.
     pub(crate) fn start() -> Result<Self> {
         let ready = |port| format!("{}/.well-known/openid-configuration", url(port));
-        NpmServer::start("oidc-provider", "openid.mjs", |_, port| ready(port)).map(Self)
+        NpmServer::start("oidc-provider", SCRIPT, |_, port| ready(port)).map(Self)
     }
 
     /// Returns the provider's URL, which is also its issuer.
     pub(crate) fn url(&self) -> String {
         url(self.0.port)
-    }
-
-    pub(crate) fn version(&self) -> &str {
-        &self.0.packages
     }
 }
 

@@ -6,7 +6,7 @@ use std::os::unix::fs::{PermissionsExt, chown};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use aeterna_testkit::free_ports;
+use aeterna_testkit::free_runner_ports;
 use anyhow::{Result, bail};
 use nix::sys::signal::Signal;
 
@@ -32,10 +32,14 @@ pub(crate) struct PgBouncer {
 }
 
 impl PgBouncer {
+    pub(crate) fn prepare() -> Result<()> {
+        tools::debian_program(&PGBOUNCER).map(drop)
+    }
+
     pub(crate) fn start(postgres: &Postgres) -> Result<Self> {
         let program = tools::debian_program(&PGBOUNCER)?;
         let folder = Folder::new("aeterna-test-pgbouncer-")?;
-        let (account, [port]) = (postgres::account()?, free_ports()?);
+        let (account, [port]) = (postgres::account()?, free_runner_ports()?);
         let ((user, password), address) = (postgres.login(), postgres.address());
         // There are fewer sessions than clients, so that state left in a session affects other clients and makes tests
         // fail.

@@ -75,6 +75,8 @@ impl Postgres {
                     "--checkpoint=fast",
                     "--no-sync",
                 ])
+                // The slot keeps the log that tests write between the end of the copy and the start of the replica.
+                .args(["--create-slot", "--slot=replica"])
                 .env("PGHOST", self.address.ip().to_string())
                 .env("PGPORT", self.address.port().to_string())
                 .env("PGUSER", USER)

@@ -4,12 +4,18 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, Result, bail};
 use nix::unistd::Uid;
+use parking_lot::Mutex;
 
 use crate::{children, paths};
+
+/// Whether the package lists have been refreshed. Locked while apt runs, which fails beside another apt.
+static APT: Mutex<bool> = Mutex::new(false);
+/// Makes apt wait for an apt of another process, in seconds.
+const APT_LOCK_TIMEOUT: &str = "--option=DPkg::Lock::Timeout=300";
 
 pub(crate) struct DebianProgram {
     /// Name of the program in `PATH`.
@@ -44,21 +50,92 @@ pub(crate) fn install_debian(package: &str, needed_for: &str) -> Result<()> {
     }
     println!("installing Debian package {package}, for {needed_for}");
     refresh_package_lists()?;
+    let _apt = APT.lock();
     children::run(
         Command::new("apt-get")
             .args(["install", "--yes", "--quiet", "--no-install-recommends", package])
+            .arg(APT_LOCK_TIMEOUT)
             .env("DEBIAN_FRONTEND", "noninteractive"),
     )
     .with_context(|| format!("{package} is needed for {needed_for}; try by hand: {by_hand}"))
 }
 
-fn refresh_package_lists() -> Result<()> {
-    static REFRESHED: OnceLock<()> = OnceLock::new();
-    if REFRESHED.get().is_none() {
+pub(crate) fn refresh_package_lists() -> Result<()> {
+    let mut refreshed = APT.lock();
+    if !*refreshed {
         children::run(Command::new("apt-get").args(["update", "--quiet"]))?;
-        let _ = REFRESHED.set(());
+        *refreshed = true;
     }
     Ok(())
+}
+
+/// Returns a tool's folder in the cache. If it is missing, `install` has to create the folder that it is given. That one
+/// is then renamed, so that an interrupted run leaves no incomplete tool under the final name.
+pub(crate) fn cached(name: &str, install: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
+    static INSTALLATIONS: AtomicUsize = AtomicUsize::new(0);
+    let tools = paths::cache()?.join("tools");
+    let folder = tools.join(name);
+    if folder.is_dir() {
+        return Ok(folder);
+    }
+    // The names of npm packages can contain a slash.
+    let parent = folder.parent().unwrap_or(&tools);
+    fs::create_dir_all(parent).with_context(|| format!("cannot make {}", parent.display()))?;
+    let number = INSTALLATIONS.fetch_add(1, Ordering::Relaxed);
+    let partial = tools.join(format!("partial-{}-{number}", std::process::id()));
+    // A killed run may have had the same process id.
+    remove_if_present(&partial)?;
+    let installed = install(&partial).and_then(|()| match fs::rename(&partial, &folder) {
+        // Another run has finished first.
+        Err(_) if folder.is_dir() => Ok(()),
+        renamed => Ok(renamed?),
+    });
+    let removed = remove_if_present(&partial);
+    installed.and(removed).with_context(|| format!("cannot install {}", folder.display()))?;
+    Ok(folder)
+}
+
+fn remove_if_present(folder: &Path) -> Result<()> {
+    if !folder.exists() {
+        return Ok(());
+    }
+    fs::remove_dir_all(folder).with_context(|| format!("cannot remove {}", folder.display()))
+}
+
+/// A program from conda-forge, in the version with which this repository was tested. It must not depend on the path at
+/// which it was installed.
+pub(crate) struct CondaTool {
+    pub(crate) program: &'static str,
+    pub(crate) package: &'static str,
+    pub(crate) version: &'static str,
+}
+
+/// Returns the path of the tool's program. At first use, micromamba installs it into a separate folder in the cache.
+pub(crate) fn conda_tool(tool: &CondaTool) -> Result<PathBuf> {
+    let CondaTool { program, package, version } = tool;
+    let folder = cached(&format!("conda-{package}-{version}"), |partial| {
+        let micromamba = paths::program("micromamba").with_context(|| {
+            format!(
+                "`micromamba` is needed to install {package} from conda-forge, and is not in PATH; install it and run \
+                 this again: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html"
+            )
+        })?;
+        println!("installing {package} {version} from conda-forge");
+        children::run(
+            Command::new(micromamba)
+                .args(["create", "--yes", "--quiet", "--override-channels"])
+                .args(["--channel", "conda-forge", "--root-prefix"])
+                .arg(paths::cache()?.join("micromamba"))
+                .arg("--prefix")
+                .arg(partial)
+                .arg(format!("{package}=={version}")),
+        )
+    })?;
+    let file = folder.join("bin").join(program);
+    if !file.is_file() {
+        bail!("{package} {version} was installed and has no {}", file.display());
+    }
+    Ok(file)
 }
 
 /// A prebuilt program from PyPI, in the version with which this repository was tested.
@@ -73,20 +150,11 @@ pub(crate) struct PypiTool {
 
 /// Returns the folder with the tool's program. At first use, the tool is installed into a separate folder in the cache.
 pub(crate) fn pypi_tool(tool: &PypiTool) -> Result<PathBuf> {
-    let folder = paths::cache()?.join("tools").join(format!("{}-{}", tool.program, tool.version));
-    let programs = folder.join("bin");
-    if programs.join(tool.program).is_file() {
-        return Ok(programs);
-    }
     let requirement = format!("{}=={}", tool.package, tool.version);
-    install_pypi(&folder, &["--no-deps", &requirement]).with_context(|| {
-        format!(
-            "{} could not be installed into {}; by hand: {}",
-            tool.program,
-            folder.display(),
-            tool.by_hand
-        )
-    })?;
+    let name = format!("{}-{}", tool.program, tool.version);
+    let folder = cached(&name, |partial| install_pypi(partial, &["--no-deps", &requirement]))
+        .with_context(|| format!("{} is missing; by hand: {}", tool.program, tool.by_hand))?;
+    let programs = folder.join("bin");
     if !programs.join(tool.program).is_file() {
         bail!("{requirement} was installed and has no bin/{}", tool.program);
     }
@@ -95,32 +163,19 @@ pub(crate) fn pypi_tool(tool: &PypiTool) -> Result<PathBuf> {
 
 /// Returns the Python interpreter, and a folder for `PYTHONPATH` in which the requirements are installed.
 pub(crate) fn python_packages(name: &str, requirements: &[&str]) -> Result<(PathBuf, PathBuf)> {
-    let folder = paths::cache()?.join("tools").join(name);
-    if !folder.is_dir() {
-        install_pypi(&folder, requirements)
-            .with_context(|| format!("{name} could not be installed into {}", folder.display()))?;
-    }
+    let folder = cached(name, |partial| install_pypi(partial, requirements))?;
     Ok((python_with_pip()?, folder))
 }
 
 fn install_pypi(folder: &Path, arguments: &[&str]) -> Result<()> {
     println!("installing {} from PyPI", arguments.last().unwrap_or(&""));
-    // Installs into a temporary folder, so that an interrupted run does not leave an incomplete tool under the final
-    // name.
-    let partial = folder.with_extension(format!("partial-{}", std::process::id()));
     children::run(
         Command::new(python_with_pip()?)
             .args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check"])
             .args(["--only-binary", ":all:", "--no-input", "--target"])
-            .arg(&partial)
+            .arg(folder)
             .args(arguments),
-    )?;
-    if fs::rename(&partial, folder).is_err() {
-        // Another run has finished first.
-        fs::remove_dir_all(&partial)
-            .with_context(|| format!("cannot remove {}", partial.display()))?;
-    }
-    Ok(())
+    )
 }
 
 /// Installs a wheel of this project into a folder, like `pip install`.

@@ -13,22 +13,17 @@ use aeterna_access::oidc::{
     BrowserSignIn, Callback, DevicePoll, Provider, Settings, SignInError, SignedIn,
 };
 use aeterna_access::token::Secret;
+use aeterna_testkit::services;
 use browser::Browser;
 use url::Url;
 
-/// Variable with the URL of the provider from `tests/servers/openid.mjs`.
-const PROVIDER: &str = "AETERNA_TEST_OPENID_URL";
 /// The provider accepts any loopback port in redirects.
 const REDIRECT: &str = "http://127.0.0.1:8080/auth/callback";
 const SECRET: &str = "for-tests-only";
 const AUDIENCE: &str = "https://search.example.com";
 
 fn issuer() -> String {
-    std::env::var(PROVIDER).unwrap_or_else(|_| {
-        panic!(
-            "{PROVIDER} is not set: run `cargo xtask test`, which starts an OpenID Connect provider"
-        )
-    })
+    services::require(services::OPENID)
 }
 
 fn provider() -> Provider {

@@ -8,18 +8,13 @@ use aeterna_repo::catalog::{
     PartLayout, Record,
 };
 use aeterna_repo::{DatabaseUrl, EventKind, ListFilter, ManagerError, State};
+use aeterna_testkit::services;
 use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection};
 use tempfile::TempDir;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use uuid::Uuid;
-
-/// Variable with the URL of a PostgreSQL server, whose user may create databases.
-const POSTGRES: &str = "AETERNA_TEST_POSTGRES_URL";
-/// Variable with the URL of the same server behind a PgBouncer that uses another session for each
-/// transaction.
-const PGBOUNCER: &str = "AETERNA_TEST_PGBOUNCER_URL";
 
 pub struct Databases {
     _folder: TempDir,
@@ -45,7 +40,7 @@ impl Databases {
 /// Connects to a database of the test server without PgBouncer.
 pub async fn connect(url: &DatabaseUrl) -> PgConnection {
     let database = url::Url::parse(url.expose()).unwrap();
-    let mut server = url::Url::parse(&std::env::var(POSTGRES).unwrap()).unwrap();
+    let mut server = url::Url::parse(&services::require(services::POSTGRES)).unwrap();
     server.set_path(database.path());
     PgConnection::connect(server.as_str()).await.unwrap()
 }
@@ -53,7 +48,7 @@ pub async fn connect(url: &DatabaseUrl) -> PgConnection {
 /// Creates a database on the test server, and returns its URL behind PgBouncer.
 async fn pooled() -> DatabaseUrl {
     let database = url::Url::parse(postgres().await.expose()).unwrap();
-    let mut url = url::Url::parse(&std::env::var(PGBOUNCER).unwrap()).unwrap();
+    let mut url = url::Url::parse(&services::require(services::PGBOUNCER)).unwrap();
     url.set_path(database.path());
     url.set_query(Some("statement-cache-capacity=0"));
     DatabaseUrl::new(url.as_str())
@@ -61,9 +56,7 @@ async fn pooled() -> DatabaseUrl {
 
 /// Creates a database on the test server. `cargo xtask test` removes it with the server.
 pub async fn postgres() -> DatabaseUrl {
-    let server = std::env::var(POSTGRES).unwrap_or_else(|_| {
-        panic!("{POSTGRES} is not set: run `cargo xtask test`, which starts a PostgreSQL for tests")
-    });
+    let server = services::require(services::POSTGRES);
     let mut url = url::Url::parse(&server).expect("the URL of the test server");
     let mut connection = PgConnection::connect(&server).await.expect("the test server answers");
     let name = format!("test_{}", Uuid::new_v4().simple());

@@ -6,17 +6,17 @@ use std::time::{Duration, Instant};
 
 use aeterna_repo::catalog::{Catalog, CatalogError};
 use aeterna_repo::{DatabaseUrl, ListFilter};
+use aeterna_testkit::services;
 
 use crate::catalog::{inserted, new, postgres};
 use crate::silent_database::DatabaseProxy;
 use crate::support::TIMEOUT;
 
-const REPLICA: &str = "AETERNA_TEST_POSTGRES_REPLICA_URL";
 /// Limit for a read while a server does not answer.
 const BOUND: Duration = Duration::from_secs(20);
 
 fn on_replica(database: &DatabaseUrl) -> DatabaseUrl {
-    let mut url = url::Url::parse(&std::env::var(REPLICA).unwrap()).unwrap();
+    let mut url = url::Url::parse(&services::require(services::POSTGRES_REPLICA)).unwrap();
     url.set_path(url::Url::parse(database.expose()).unwrap().path());
     DatabaseUrl::new(url.as_str())
 }

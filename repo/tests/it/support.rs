@@ -12,6 +12,7 @@ use aeterna_repo::{
     AddRepository, DEFAULT_TENANT, GitConfig, ManagerConfig, RepoManager, Repository, RetryConfig,
     State,
 };
+use aeterna_testkit::services;
 use tempfile::TempDir;
 
 pub const TIMEOUT: Duration = Duration::from_secs(60);
@@ -252,14 +253,9 @@ pub async fn gone(manager: &RepoManager, id: RepositoryId, node: &Node) {
     }
 }
 
-/// Variable with the URL of an S3 server for tests, as `http://key:secret@host:port/bucket`.
-const S3: &str = "AETERNA_TEST_S3_URL";
-
 /// Returns an empty location on the test runner's S3 server.
 pub fn s3() -> ColdStorageConfig {
-    let server = std::env::var(S3).unwrap_or_else(|_| {
-        panic!("{S3} is not set: run `cargo xtask test`, which starts an S3 server for tests")
-    });
+    let server = services::require(services::S3);
     let mut url = url::Url::parse(&server).expect("the URL of the test server");
     let access = (url.username().to_owned(), url.password().unwrap_or_default().to_owned());
     url.set_username("").and_then(|()| url.set_password(None)).unwrap();
@@ -275,17 +271,9 @@ pub fn s3() -> ColdStorageConfig {
     }
 }
 
-/// Variable with the URL of Azure Blob Storage for tests, as
-/// `http://account:key@host:port/container`.
-const AZURE: &str = "AETERNA_TEST_AZURE_URL";
-
 /// Returns an empty location on the test runner's Azure emulator.
 pub fn azure() -> ColdStorageConfig {
-    let server = std::env::var(AZURE).unwrap_or_else(|_| {
-        panic!(
-            "{AZURE} is not set: run `cargo xtask test`, which starts Azure's emulator for tests"
-        )
-    });
+    let server = services::require(services::AZURE);
     let mut url = url::Url::parse(&server).expect("the URL of the test server");
     let (account, key) = (url.username().to_owned(), url.password().map(str::to_owned));
     url.set_username("").and_then(|()| url.set_password(None)).unwrap();

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 
+use aeterna_testkit::services;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -224,6 +225,8 @@ pub struct SshHost {
 impl SshHost {
     /// Starts a server that only accepts a newly generated key.
     pub fn start() -> Self {
+        // Its package also brings `ssh-keygen`.
+        let sshd = services::require(services::SSHD);
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name).display().to_string();
         for key in ["host", "user"] {
@@ -242,7 +245,7 @@ impl SshHost {
             "UsePAM=no".to_owned(),
             "PasswordAuthentication=no".to_owned(),
         ];
-        let mut command = Command::new("/usr/sbin/sshd");
+        let mut command = Command::new(sshd);
         command.args(["-D", "-f", "/dev/null", "-E", &path("log")]);
         command.args(options.iter().flat_map(|option| ["-o", option]));
         let mut child = command.spawn().expect("openssh-server is installed");

@@ -7,14 +7,11 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 
+use aeterna_testkit::services;
 use serde_json::Value;
 use tempfile::TempDir;
 
 use super::SETTLED;
-
-/// Environment variables with the path of Python, and with the folder that contains `aiosmtpd`.
-const PYTHON: &str = "AETERNA_TEST_PYTHON";
-const SMTP_PACKAGES: &str = "AETERNA_TEST_SMTP_PACKAGES";
 
 pub struct WebhookReceiver {
     pub address: SocketAddr,
@@ -85,11 +82,7 @@ impl Posted {
 }
 
 pub fn python() -> Command {
-    let [program, packages] = [PYTHON, SMTP_PACKAGES].map(|variable| {
-        std::env::var_os(variable).unwrap_or_else(|| {
-            panic!("{variable} is not set: run `cargo xtask test`, which installs a mail server")
-        })
-    });
+    let [program, packages] = [services::PYTHON, services::SMTP_PACKAGES].map(services::require);
     let mut command = Command::new(program);
     command.env("PYTHONPATH", packages);
     command

@@ -1,9 +1,11 @@
 //! Redis servers that the tests start, and stop by process id.
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::services;
 use tempfile::TempDir;
 
 use super::{free_address, send_signal};
@@ -26,9 +28,7 @@ impl Redis {
         let port = free_address().port();
         let folder = tempfile::tempdir().unwrap();
         let arguments: Vec<String> = arguments.iter().map(|text| (*text).to_owned()).collect();
-        let child = command(port, &arguments, &folder).spawn().unwrap_or_else(|error| {
-            panic!("redis-server: {error}; `cargo xtask test` installs it (Debian: redis-server)")
-        });
+        let child = command(port, &arguments, &folder).spawn().unwrap();
         let redis = Self { child, port, arguments, folder };
         redis.wait_until("PONG", &["PING"]);
         redis
@@ -45,7 +45,8 @@ impl Redis {
     /// Runs a command of `redis-cli`, and returns its output including errors.
     pub fn run(&self, arguments: &[&str]) -> String {
         let port = self.port.to_string();
-        let output = Command::new("redis-cli").args(["-p", &port]).args(arguments).output();
+        let client = Path::new(&services::require(services::REDIS)).with_file_name("redis-cli");
+        let output = Command::new(client).args(["-p", &port]).args(arguments).output();
         let output = output.expect("redis-cli comes with redis-server");
         let text = [output.stdout, output.stderr].concat();
         String::from_utf8_lossy(&text).trim().to_owned()
@@ -86,7 +87,7 @@ impl Redis {
 }
 
 fn command(port: u16, arguments: &[String], folder: &TempDir) -> Command {
-    let mut command = Command::new("redis-server");
+    let mut command = Command::new(services::require(services::REDIS));
     command.args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""]);
     command.arg("--dir").arg(folder.path()).args(arguments);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());

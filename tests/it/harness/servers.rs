@@ -1,33 +1,22 @@
-//! Servers that the test runner has started, and proxies to them that can be interrupted.
+//! Servers that the test runner starts on request, and proxies to them that can be interrupted.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
+pub use aeterna_testkit::services::{AWS, POSTGRES, S3, VAULT};
 use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection};
 use tokio::runtime::Runtime;
-
-/// Variable with the URL of a server for new databases, as `postgres://user:password@host:port/database`.
-pub const POSTGRES: &str = "AETERNA_TEST_POSTGRES_URL";
-/// Variable with the URL of an S3 server, as `http://key:secret@host:port/bucket`.
-pub const S3: &str = "AETERNA_TEST_S3_URL";
-
-/// Variable with the URL of a Vault server, as `http://root:token@host:port/`.
-pub const VAULT: &str = "AETERNA_TEST_VAULT_URL";
-/// Variable with the URL of a fake AWS Secrets Manager, as `http://key:secret@host:port/region`.
-pub const AWS: &str = "AETERNA_TEST_AWS_URL";
 
 /// Returns a local address at which nothing listens.
 pub fn free_address() -> SocketAddr {
     aeterna_testkit::free_address().unwrap()
 }
 
-/// Returns user, password, address and path from the URL of a server that the test runner has started.
+/// Returns user, password, address and path from the URL of a server. The first call waits for its start.
 pub fn server(variable: &str) -> [String; 4] {
-    let url = std::env::var(variable).unwrap_or_else(|_| {
-        panic!("{variable} is not set: run `cargo xtask test`, which starts servers for tests")
-    });
+    let url = aeterna_testkit::services::require(variable);
     let parts = url.split_once("://").and_then(|(_, rest)| {
         let (account, rest) = rest.split_once('@')?;
         let (user, password) = account.split_once(':')?;

@@ -1,5 +1,6 @@
 //! Tests of a server below a base path, behind a proxy that removes the path or keeps it.
 
+use aeterna_testkit::services;
 use tempfile::NamedTempFile;
 
 use super::{PAGES, assert_has, page, shop};
@@ -60,7 +61,7 @@ fn people_sign_in_below_a_path() {
     let token = NamedTempFile::new().unwrap();
     std::fs::write(token.path(), ADMINISTRATOR).unwrap();
     let token = format!("access.administrator_token_file={}", token.path().display());
-    let provider = std::env::var("AETERNA_TEST_OPENID_URL").unwrap();
+    let provider = services::require(services::OPENID);
     let issuer = format!("openid.issuer={provider}");
     let settings = [
         PUBLIC,

@@ -1,5 +1,4 @@
-use std::process::Command;
-
+use super::journeys::run_script;
 use super::{assert_has, page};
 use crate::commits::shop;
 use crate::harness::{Git, Server};
@@ -15,14 +14,7 @@ fn blame_leads_to_commits_and_comparisons_in_a_browser() {
     let commit = format!("/r/owner/shop/-/commit/{}", git.git(&["rev-parse", "side"]).trim());
     assert_eq!(page(server.address, link).header("location"), Some(&*commit));
 
-    let variable = |name: &str| {
-        std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set: run `cargo xtask test`"))
-    };
-    let mut node = Command::new("node");
-    node.arg(format!("{}/browser/commits.mjs", variable("CARGO_MANIFEST_DIR")));
-    node.args(["AETERNA_TEST_BROWSER", "AETERNA_TEST_BROWSER_MODULES"].map(variable));
-    let output = node.arg(server.url()).output().expect("Node.js is installed");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    run_script("commits.mjs", &[&server.url()]);
 }
 
 #[test]

@@ -2,21 +2,11 @@
 
 use std::process::Command;
 
+use aeterna_testkit::services;
+
 use super::shop;
 use crate::access::{ADMINISTRATOR, Guarded};
 use crate::harness::{Git, Server, ServerOptions};
-
-/// Environment variables with the path of the browser, and with the folder of the modules that drive it.
-const BROWSER: &str = "AETERNA_TEST_BROWSER";
-const MODULES: &str = "AETERNA_TEST_BROWSER_MODULES";
-/// Variable with the URL of an OpenID Connect provider that accepts any user name.
-const PROVIDER: &str = "AETERNA_TEST_OPENID_URL";
-
-fn variable(name: &str) -> String {
-    std::env::var(name).unwrap_or_else(|_| {
-        panic!("{name} is not set: run `cargo xtask test`, which installs what the tests need")
-    })
-}
 
 #[track_caller]
 fn run_journey(journey: &str, server: &Server, values: &[&str]) {
@@ -31,9 +21,9 @@ fn run_journey_at(url: &str, journey: &str, values: &[&str]) {
 /// Runs a script of `tests/browser/` with the browser, the folder of the modules, and `values`.
 #[track_caller]
 pub fn run_script(name: &str, values: &[&str]) {
-    let script = format!("{}/browser/{name}", variable("CARGO_MANIFEST_DIR"));
+    let script = format!("{}/browser/{name}", std::env::var("CARGO_MANIFEST_DIR").unwrap());
     let mut node = Command::new("node");
-    node.args([&*script, &variable(BROWSER), &variable(MODULES)]);
+    node.arg(script).args([services::BROWSER, services::BROWSER_MODULES].map(services::require));
     let output = node.args(values).output().expect("Node.js is installed");
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{name} {values:?}: {said}");
@@ -105,7 +95,7 @@ fn a_request_is_approved_in_a_browser() {
 #[test]
 fn people_sign_in_through_their_provider() {
     let settings = [
-        format!("openid.issuer={}", variable(PROVIDER)),
+        format!("openid.issuer={}", services::require(services::OPENID)),
         "openid.client_id=aeterna".to_owned(),
         "openid.roles=developer".to_owned(),
         "openid.allow_private_addresses=true".to_owned(),

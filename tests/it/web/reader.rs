@@ -1,7 +1,6 @@
 //! Tests of the file viewer: highlighted matches, the file tree, the file finder, branches and symbols.
 
-use std::process::Command;
-
+use super::journeys::run_script;
 use super::{PAGES, assert_has, page};
 use crate::credentials::PLAIN;
 use crate::forges::{Forge, succeeded};
@@ -197,12 +196,5 @@ fn the_response_for_a_long_file_is_small() {
 #[test]
 fn a_file_is_read_in_a_browser() {
     let (_git, server) = served(&ServerOptions::set(&["http.public_url=https://example.com/code"]));
-    let variable = |name: &str| {
-        std::env::var(name).unwrap_or_else(|_| panic!("{name} is not set: run `cargo xtask test`"))
-    };
-    let mut node = Command::new("node");
-    node.arg(format!("{}/browser/reader.mjs", variable("CARGO_MANIFEST_DIR")));
-    node.args(["AETERNA_TEST_BROWSER", "AETERNA_TEST_BROWSER_MODULES"].map(variable));
-    let output = node.arg(format!("{}/code", server.url())).output().expect("Node.js is installed");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    run_script("reader.mjs", &[&format!("{}/code", server.url())]);
 }

@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Ports outside the ranges from which systems assign free ones: from 32,768 on Linux, and from 49,152 by RFC 6335.
 const PORTS: Range<u16> = 20_000..32_000;
+/// Ports for the servers of the test runner, which start while tests rely on their own ports staying free.
+const RUNNER_PORTS: Range<u16> = 16_000..20_000;
 /// Distance between the first ports that two processes try.
 const PORTS_PER_PROCESS: u32 = 128;
 
@@ -24,16 +26,25 @@ pub fn free_address_on(ip: IpAddr) -> io::Result<SocketAddr> {
 
 /// Returns loopback ports that are free for TCP and UDP and that this process has not used before.
 pub fn free_ports<const N: usize>() -> io::Result<[u16; N]> {
+    free_ports_in(&PORTS)
+}
+
+/// Like [`free_ports`], but never returns a port that [`free_ports`] gives to a test.
+pub fn free_runner_ports<const N: usize>() -> io::Result<[u16; N]> {
+    free_ports_in(&RUNNER_PORTS)
+}
+
+fn free_ports_in<const N: usize>(range: &Range<u16>) -> io::Result<[u16; N]> {
     static TRIED: AtomicUsize = AtomicUsize::new(0);
     let first = std::process::id().wrapping_mul(PORTS_PER_PROCESS) as usize;
     let mut ports = [0; N];
     for port in &mut ports {
         *port = std::iter::repeat_with(|| TRIED.fetch_add(1, Relaxed))
-            .take(PORTS.len())
-            .filter_map(|tried| PORTS.clone().nth((first + tried) % PORTS.len()))
+            .take(range.len())
+            .filter_map(|tried| range.clone().nth((first + tried) % range.len()))
             .find(|port| is_free(*port))
             .ok_or_else(|| {
-                io::Error::other(format!("no port of 127.0.0.1 from {PORTS:?} is free"))
+                io::Error::other(format!("no port of 127.0.0.1 from {range:?} is free"))
             })?;
     }
     Ok(ports)

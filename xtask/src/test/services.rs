@@ -1,146 +1,70 @@
-//! The servers and programs that tests need, and the variables through which tests find them.
+//! Answers the requests of tests for servers and programs. [`aeterna_testkit::services`] is the other side.
 
-use std::path::{Path, PathBuf};
+mod on_demand;
+mod provider;
+
+use std::fs;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::PathBuf;
 use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
+use std::time::Duration;
 
-use anyhow::{Result, bail};
+use aeterna_testkit::services::{READY, SOCKET};
+use anyhow::{Context, Result, bail};
 
-use crate::azure::Azure;
-use crate::browser::Browser;
-use crate::openid::OpenId;
-use crate::pgbouncer::PgBouncer;
-use crate::postgres::Postgres;
-use crate::s3::S3;
-use crate::secrets::Secrets;
-use crate::tools::DebianProgram;
-use crate::{children, prometheus, tools};
+use self::provider::Provider;
+use crate::children;
+use crate::servers::Folder;
+use crate::tools::{self, DebianProgram};
 
-/// Variable with the superuser's URL of a PostgreSQL in which tests can create databases.
-const POSTGRES_URL: &str = "AETERNA_TEST_POSTGRES_URL";
-/// Variable with the URL of the same server behind PgBouncer.
-const PGBOUNCER_URL: &str = "AETERNA_TEST_PGBOUNCER_URL";
-/// Variable with the URL of a streaming replica of the same server.
-const REPLICA_URL: &str = "AETERNA_TEST_POSTGRES_REPLICA_URL";
-/// Variable with the URL of an S3 server, as `http://key:secret@host:port/bucket`.
-const S3_URL: &str = "AETERNA_TEST_S3_URL";
-/// Variable with the URL of an Azure Blob Storage, as `http://account:key@host:port/container`.
-const AZURE_URL: &str = "AETERNA_TEST_AZURE_URL";
-/// Variable with the URL of an OpenID Connect provider that accepts any user name: `tests/servers/openid.mjs`.
-const OPENID_URL: &str = "AETERNA_TEST_OPENID_URL";
-/// Variable with the URL of a Vault server, as `http://root:token@host:port/`.
-const VAULT_URL: &str = "AETERNA_TEST_VAULT_URL";
-/// Variable with the URL of a fake AWS Secrets Manager, as `http://key:secret@host:port/region`.
-const AWS_URL: &str = "AETERNA_TEST_AWS_URL";
-/// Variables with a browser's program, and with the folder of the modules that drive it: `tests/browser/journeys.mjs`.
-const BROWSER: &str = "AETERNA_TEST_BROWSER";
-const BROWSER_MODULES: &str = "AETERNA_TEST_BROWSER_MODULES";
-/// Variable with the folder of `prometheus` and `promtool`.
-const PROMETHEUS: &str = "AETERNA_TEST_PROMETHEUS";
-/// Variables with a Python, and with the folder of the packages for `tests/servers/smtp.py`.
-const PYTHON: &str = "AETERNA_TEST_PYTHON";
-const SMTP_PACKAGES: &str = "AETERNA_TEST_SMTP_PACKAGES";
+/// Limit for reading a request, and for writing its response.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(60);
+const MAX_REQUEST_BYTES: u64 = 256;
 /// The oldest supported git, which Debian 11 has.
 const OLDEST_GIT: (u32, u32) = (2, 30);
-
-const RIPGREP: DebianProgram = DebianProgram {
-    program: "rg",
-    package: "ripgrep",
-    needed_for: "the tests that compare results with it",
-};
-const REDIS: DebianProgram = DebianProgram {
-    program: "redis-server",
-    package: "redis-server",
-    needed_for: "the tests of the cache",
-};
-const SSHD: DebianProgram = DebianProgram {
-    program: "/usr/sbin/sshd",
-    package: "openssh-server",
-    needed_for: "the tests that fetch over ssh",
-};
-const BACKUPS: [DebianProgram; 2] = [
-    DebianProgram { program: "rclone", package: "rclone", needed_for: "the tests of backups" },
-    DebianProgram { program: "restic", package: "restic", needed_for: "the tests of backups" },
-];
 const GIT: DebianProgram = DebianProgram {
     program: "git",
     package: "git",
     needed_for: "the tests that make repositories",
 };
 
-/// The servers stop when this is dropped, in the order of the fields: PostgreSQL after its clients.
+/// Dropping this stops all servers that tests have asked for.
 pub(super) struct Services {
-    pgbouncer: PgBouncer,
-    replica: Postgres,
-    postgres: Postgres,
-    s3: S3,
-    azure: Azure,
-    openid: OpenId,
-    secrets: Secrets,
-    browser: Browser,
-    prometheus: PathBuf,
-    /// A Python, and the folder of aiosmtpd.
-    smtp: (PathBuf, PathBuf),
+    socket: PathBuf,
+    stopping: Arc<AtomicBool>,
+    listening: Option<JoinHandle<()>>,
+    _folder: Folder,
 }
 
 impl Services {
-    /// Installs what is missing, and starts the servers. They are killed when the calling thread ends.
+    /// Installs all missing programs and starts none, so that no test has to wait for a download.
+    pub(super) fn install() -> Result<()> {
+        provider::install()
+    }
+
+    /// Listens for requests. No server starts before a test asks for it.
     pub(super) fn start() -> Result<Self> {
         check_git()?;
-        println!("{}", version_line(&tools::debian_program(&RIPGREP)?)?);
-        let postgres = Postgres::start()?;
-        println!("{}, a private cluster, {POSTGRES_URL} set", postgres.version());
-        let pgbouncer = PgBouncer::start(&postgres)?;
-        println!("PgBouncer before it, {PGBOUNCER_URL} set");
-        let replica = postgres.start_replica()?;
-        println!("a replica of it, {REPLICA_URL} set");
-        let s3 = S3::start()?;
-        println!("{}, a private server, {S3_URL} set", s3.version());
-        let azure = Azure::start()?;
-        println!("{}, a private server, {AZURE_URL} set", azure.version());
-        let openid = OpenId::start()?;
-        println!("{}, a private server, {OPENID_URL} set", openid.version());
-        tools::debian_program(&SSHD)?;
-        println!("{}", version_line(&tools::debian_program(&REDIS)?)?);
-        for program in &BACKUPS {
-            tools::debian_program(program)?;
-        }
-        let secrets = Secrets::start()?;
-        println!("OpenBao and moto, private servers, {VAULT_URL} and {AWS_URL} set");
-        let browser = Browser::find()?;
-        println!("{}, {BROWSER} set", browser.modules.packages);
-        let prometheus = prometheus::programs()?;
-        println!("Prometheus, {PROMETHEUS} set");
-        let smtp = tools::python_packages("aiosmtpd-1.4.6", &["aiosmtpd==1.4.6"])?;
-        println!("aiosmtpd, {SMTP_PACKAGES} set");
-        Ok(Self {
-            pgbouncer,
-            replica,
-            postgres,
-            s3,
-            azure,
-            openid,
-            secrets,
-            browser,
-            prometheus,
-            smtp,
-        })
+        let folder = Folder::new("aeterna-test-services-")?;
+        // Responses contain passwords.
+        fs::set_permissions(&*folder, fs::Permissions::from_mode(0o700))?;
+        let socket = folder.join("socket");
+        let listener = UnixListener::bind(&socket)
+            .with_context(|| format!("cannot listen at {}", socket.display()))?;
+        let stopping = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&stopping);
+        let listening = Some(std::thread::spawn(move || listen(listener, &flag)));
+        Ok(Self { socket, stopping, listening, _folder: folder })
     }
 
     pub(super) fn set_variables(&self, command: &mut Command) {
         command
-            .env(POSTGRES_URL, self.postgres.url())
-            .env(PGBOUNCER_URL, self.pgbouncer.url())
-            .env(REPLICA_URL, self.replica.url())
-            .env(S3_URL, self.s3.url())
-            .env(AZURE_URL, self.azure.url())
-            .env(OPENID_URL, self.openid.url())
-            .env(VAULT_URL, self.secrets.vault_url())
-            .env(AWS_URL, self.secrets.aws_url())
-            .env(BROWSER, &self.browser.program)
-            .env(BROWSER_MODULES, &self.browser.modules.folder)
-            .env(PROMETHEUS, &self.prometheus)
-            .env(PYTHON, &self.smtp.0)
-            .env(SMTP_PACKAGES, &self.smtp.1)
+            .env(SOCKET, &self.socket)
             // Tests must not depend on the user's environment.
             .env_remove("DATABASE_URL")
             .env_remove("REDIS_URL")
@@ -148,9 +72,56 @@ impl Services {
     }
 }
 
+impl Drop for Services {
+    fn drop(&mut self) {
+        self.stopping.store(true, Ordering::SeqCst);
+        // The connection wakes the listener, which then stops the servers.
+        let woken = UnixStream::connect(&self.socket).is_ok();
+        let stopped = woken && self.listening.take().is_some_and(|thread| thread.join().is_ok());
+        if !stopped {
+            eprintln!("warning: the servers of the tests may still be running");
+        }
+    }
+}
+
+/// Answers each request on its own thread, so that a slow start delays only the tests that need that server.
+fn listen(listener: UnixListener, stopping: &AtomicBool) {
+    let provider = &Provider::default();
+    std::thread::scope(move |scope| {
+        for stream in listener.incoming().take_while(|_| !stopping.load(Ordering::SeqCst)) {
+            let stream = match stream {
+                Ok(stream) => stream,
+                Err(error) => {
+                    eprintln!("error: cannot accept the requests of tests for servers: {error}");
+                    break;
+                }
+            };
+            scope.spawn(move || {
+                if let Err(error) = answer(&stream, provider) {
+                    eprintln!("warning: a test's request for a server is unanswered: {error}");
+                }
+            });
+        }
+        // Later requests fail at once, instead of waiting for a response.
+        drop(listener);
+    });
+}
+
+fn answer(mut stream: &UnixStream, provider: &Provider) -> std::io::Result<()> {
+    stream.set_read_timeout(Some(TRANSFER_TIMEOUT))?;
+    stream.set_write_timeout(Some(TRANSFER_TIMEOUT))?;
+    let mut service = String::new();
+    BufReader::new(Read::take(stream, MAX_REQUEST_BYTES)).read_line(&mut service)?;
+    let response = match provider.provide(service.trim_end()) {
+        Ok(value) => format!("{READY}{value}"),
+        Err(error) => format!("{error:#}"),
+    };
+    stream.write_all(response.as_bytes())
+}
+
 fn check_git() -> Result<()> {
-    let line = version_line(&tools::debian_program(&GIT)?)?;
-    println!("{line}");
+    let output = children::output(Command::new(tools::debian_program(&GIT)?).arg("--version"))?;
+    let line = output.trim();
     let numbers: Vec<u32> = line
         .split_whitespace()
         .nth(2)
@@ -165,7 +136,31 @@ fn check_git() -> Result<()> {
     Ok(())
 }
 
-fn version_line(program: &Path) -> Result<String> {
-    let text = children::output(Command::new(program).arg("--version"))?;
-    Ok(text.lines().next().unwrap_or_default().to_owned())
+#[cfg(test)]
+mod tests {
+    use aeterna_testkit::services::{OPENID, request};
+
+    use super::*;
+
+    #[test]
+    fn a_server_is_shared_by_all_requests_and_stops_with_the_run() {
+        let services = Services::start().unwrap();
+        let socket = services.socket.clone();
+        let unknown = request(&socket, "NO_SUCH_SERVICE").unwrap_err();
+        assert_eq!(unknown.to_string(), "there is no service `NO_SUCH_SERVICE`");
+
+        let ask = || request(&socket, OPENID).unwrap();
+        let (first, second) = std::thread::scope(|scope| {
+            let first = scope.spawn(ask);
+            let second = ask();
+            (first.join().unwrap(), second)
+        });
+        assert_eq!(first, second);
+        let discovery = format!("{first}/.well-known/openid-configuration");
+        ureq::get(&discovery).call().unwrap();
+
+        drop(services);
+        assert!(ureq::get(&discovery).call().is_err());
+        assert!(!socket.exists());
+    }
 }

@@ -1,0 +1,90 @@
+//! Servers and programs for tests. `cargo xtask test` installs and starts each when the first test asks for it.
+//!
+//! A service is named by an environment variable. If that variable is set, tests use its value and do not ask.
+//!
+//! A request is one line with the name, on the Unix socket in [`SOCKET`]. The response is [`READY`] and the value, or
+//! else an error message, up to the end of the stream.
+
+use std::io::{self, Read, Write};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::time::Duration;
+
+/// Variable with the path of the test runner's socket.
+pub const SOCKET: &str = "AETERNA_TEST_SERVICES";
+/// Prefix of a successful response.
+pub const READY: &str = "ready: ";
+/// Limit for installing and starting one service.
+pub const START_TIMEOUT: Duration = Duration::from_secs(600);
+/// A service may have to wait for the start of another before its own.
+const RESPONSE_TIMEOUT: Duration = START_TIMEOUT.saturating_mul(3);
+
+/// URL of a PostgreSQL whose user may create databases, as `postgres://user:password@host:port/database`.
+pub const POSTGRES: &str = "AETERNA_TEST_POSTGRES_URL";
+/// URL of the same server behind a PgBouncer that uses another session for each transaction.
+pub const PGBOUNCER: &str = "AETERNA_TEST_PGBOUNCER_URL";
+/// URL of a streaming replica of the same server.
+pub const POSTGRES_REPLICA: &str = "AETERNA_TEST_POSTGRES_REPLICA_URL";
+/// URL of an S3 server, as `http://key:secret@host:port/bucket`.
+pub const S3: &str = "AETERNA_TEST_S3_URL";
+/// URL of an Azure Blob Storage, as `http://account:key@host:port/container`.
+pub const AZURE: &str = "AETERNA_TEST_AZURE_URL";
+/// URL of an OpenID Connect provider that accepts any user name: `tests/servers/openid.mjs`.
+pub const OPENID: &str = "AETERNA_TEST_OPENID_URL";
+/// URL of a Vault server, as `http://root:token@host:port/`.
+pub const VAULT: &str = "AETERNA_TEST_VAULT_URL";
+/// URL of a fake AWS Secrets Manager, as `http://key:secret@host:port/region`.
+pub const AWS: &str = "AETERNA_TEST_AWS_URL";
+/// Path of a browser.
+pub const BROWSER: &str = "AETERNA_TEST_BROWSER";
+/// Folder of the modules with which the scripts in `tests/browser/` drive the browser.
+pub const BROWSER_MODULES: &str = "AETERNA_TEST_BROWSER_MODULES";
+/// Folder of `prometheus` and `promtool`.
+pub const PROMETHEUS: &str = "AETERNA_TEST_PROMETHEUS";
+/// Path of a Python.
+pub const PYTHON: &str = "AETERNA_TEST_PYTHON";
+/// Folder of the Python packages for `tests/servers/smtp.py`.
+pub const SMTP_PACKAGES: &str = "AETERNA_TEST_SMTP_PACKAGES";
+/// Path of `redis-server`, which has `redis-cli` beside it.
+pub const REDIS: &str = "AETERNA_TEST_REDIS";
+/// Path of `sshd`.
+pub const SSHD: &str = "AETERNA_TEST_SSHD";
+/// Path of `rclone`.
+pub const RCLONE: &str = "AETERNA_TEST_RCLONE";
+/// Path of `restic`.
+pub const RESTIC: &str = "AETERNA_TEST_RESTIC";
+
+/// Returns the URL or path of a service, such as [`POSTGRES`].
+///
+/// The first call may block for minutes, so make it before a deadline starts to run.
+///
+/// # Panics
+///
+/// If the service cannot be started, or if there is neither its variable nor a test runner.
+#[track_caller]
+pub fn require(service: &str) -> String {
+    if let Ok(value) = std::env::var(service) {
+        return value;
+    }
+    let Some(socket) = std::env::var_os(SOCKET) else {
+        panic!("{service} is not set: run this test with `cargo xtask test`, which provides it")
+    };
+    match request(Path::new(&socket), service) {
+        Ok(value) => value,
+        Err(error) => panic!("`cargo xtask test` cannot provide {service}: {error}"),
+    }
+}
+
+/// Asks the test runner at `socket` for a service.
+pub fn request(socket: &Path, service: &str) -> io::Result<String> {
+    let mut stream = UnixStream::connect(socket)?;
+    stream.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
+    stream.write_all(format!("{service}\n").as_bytes())?;
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    match response.strip_prefix(READY) {
+        Some(value) => Ok(value.to_owned()),
+        None if response.is_empty() => Err(io::Error::other("it ended without a response")),
+        None => Err(io::Error::other(response)),
+    }
+}

@@ -1,0 +1,121 @@
+//! The server or program behind each service that tests can ask for.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use aeterna_testkit::services;
+use anyhow::{Context, Result, bail};
+
+use super::on_demand::OnDemand;
+use crate::azure::Azure;
+use crate::browser::Browser;
+use crate::openid::OpenId;
+use crate::pgbouncer::PgBouncer;
+use crate::postgres::Postgres;
+use crate::prometheus;
+use crate::s3::S3;
+use crate::secrets::{SecretsManager, Vault};
+use crate::tools::{self, DebianProgram};
+
+const REDIS: DebianProgram = DebianProgram {
+    program: "redis-server",
+    package: "redis-server",
+    needed_for: "the tests of the cache",
+};
+const SSHD: DebianProgram = DebianProgram {
+    program: "/usr/sbin/sshd",
+    package: "openssh-server",
+    needed_for: "the tests that fetch over ssh",
+};
+const RCLONE: DebianProgram =
+    DebianProgram { program: "rclone", package: "rclone", needed_for: "the tests of backups" };
+const RESTIC: DebianProgram =
+    DebianProgram { program: "restic", package: "restic", needed_for: "the tests of backups" };
+
+/// The servers stop when this is dropped, in the order of the fields: PostgreSQL after its clients.
+#[derive(Default)]
+pub(super) struct Provider {
+    pgbouncer: OnDemand<PgBouncer>,
+    replica: OnDemand<Postgres>,
+    postgres: OnDemand<Postgres>,
+    s3: OnDemand<S3>,
+    azure: OnDemand<Azure>,
+    openid: OnDemand<OpenId>,
+    vault: OnDemand<Vault>,
+    aws: OnDemand<SecretsManager>,
+    browser: OnDemand<Browser>,
+    prometheus: OnDemand<PathBuf>,
+    smtp: OnDemand<(PathBuf, PathBuf)>,
+    redis: OnDemand<PathBuf>,
+    sshd: OnDemand<PathBuf>,
+    rclone: OnDemand<PathBuf>,
+    restic: OnDemand<PathBuf>,
+}
+
+impl Provider {
+    /// Returns the URL or path of a service, which may contain a password. Installs and starts it if necessary.
+    pub(super) fn provide(&self, service: &str) -> Result<String> {
+        Ok(match service {
+            services::POSTGRES => self.postgres.get(Postgres::start)?.url().to_owned(),
+            services::PGBOUNCER => {
+                let primary = self.primary()?;
+                self.pgbouncer.get(move || PgBouncer::start(&primary))?.url().to_owned()
+            }
+            services::POSTGRES_REPLICA => {
+                let primary = self.primary()?;
+                self.replica.get(move || primary.start_replica())?.url().to_owned()
+            }
+            services::S3 => self.s3.get(S3::start)?.url(),
+            services::AZURE => self.azure.get(Azure::start)?.url(),
+            services::OPENID => self.openid.get(OpenId::start)?.url(),
+            services::VAULT => self.vault.get(Vault::start)?.url(),
+            services::AWS => self.aws.get(SecretsManager::start)?.url(),
+            services::BROWSER => text(&self.browser.get(Browser::find)?.program)?,
+            services::BROWSER_MODULES => text(&self.browser.get(Browser::find)?.modules)?,
+            services::PROMETHEUS => text(&self.prometheus.get(prometheus::programs)?)?,
+            services::PYTHON => text(&self.smtp.get(smtp)?.0)?,
+            services::SMTP_PACKAGES => text(&self.smtp.get(smtp)?.1)?,
+            services::REDIS => text(&self.redis.get(|| tools::debian_program(&REDIS))?)?,
+            services::SSHD => text(&self.sshd.get(|| tools::debian_program(&SSHD))?)?,
+            services::RCLONE => text(&self.rclone.get(|| tools::debian_program(&RCLONE))?)?,
+            services::RESTIC => text(&self.restic.get(|| tools::debian_program(&RESTIC))?)?,
+            _ => bail!("there is no service `{service}`"),
+        })
+    }
+
+    /// Returns the PostgreSQL behind the pooler and the replica, which has to be the one that tests write to.
+    fn primary(&self) -> Result<Arc<Postgres>> {
+        if std::env::var_os(services::POSTGRES).is_some() {
+            bail!("it belongs to the server in {}; set both or neither", services::POSTGRES);
+        }
+        self.postgres.get(Postgres::start)
+    }
+}
+
+/// Installs the programs of all services.
+pub(super) fn install() -> Result<()> {
+    Postgres::prepare()?;
+    PgBouncer::prepare()?;
+    S3::prepare()?;
+    Azure::prepare()?;
+    OpenId::prepare()?;
+    Vault::prepare()?;
+    SecretsManager::prepare()?;
+    Browser::find()?;
+    prometheus::programs()?;
+    smtp()?;
+    for program in [&REDIS, &SSHD, &RCLONE, &RESTIC] {
+        tools::debian_program(program)?;
+    }
+    Ok(())
+}
+
+/// Returns a Python, and the folder of aiosmtpd.
+fn smtp() -> Result<(PathBuf, PathBuf)> {
+    tools::python_packages("aiosmtpd-1.4.6", &["aiosmtpd==1.4.6"])
+}
+
+fn text(path: &Path) -> Result<String> {
+    let text = path.to_str().with_context(|| format!("{} is not UTF-8", path.display()))?;
+    Ok(text.to_owned())
+}
