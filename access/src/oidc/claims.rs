@@ -1,5 +1,7 @@
 //! Conversion of a token's claims into a caller.
 
+mod diagnosis;
+
 use std::collections::BTreeSet;
 
 use serde_json::Value;
@@ -14,6 +16,7 @@ const MAX_NAME: usize = 256;
 
 impl Settings {
     pub(super) fn caller(&self, claims: &Claims) -> Result<Caller, TokenRefusal> {
+        diagnosis::log(&self.claims, claims);
         let groups = names(claims, &self.claims.groups)?;
         let mut roles = names(claims, &self.claims.roles)?;
         roles.extend(self.default_roles.iter().cloned());
@@ -61,13 +64,22 @@ fn email_is_verified(claims: &Claims) -> bool {
     }
 }
 
-/// `name` is the claim's own name, or a path into nested claims such as `realm_access.roles`.
+/// `name` is the claim's own name, or a path into nested claims such as `realm_access.roles`. Each dot can
+/// separate two names or be part of one. If several paths exist, a whole name wins, and then the shortest outer name.
 pub(super) fn find<'a>(claims: &'a Claims, name: &str) -> Option<&'a Value> {
-    let found = claims.get(name).or_else(|| {
-        let (outer, inner) = name.split_once('.')?;
-        find(claims.get(outer)?.as_object()?, inner)
-    });
-    found.filter(|value| !value.is_null())
+    let whole = claims.get(name).filter(|value| !value.is_null());
+    whole.or_else(|| {
+        outer_claims(claims, name).find_map(|(outer, rest)| find(outer.as_object()?, rest))
+    })
+}
+
+/// Returns the claims that a path can start with, each with the rest of the path.
+fn outer_claims<'a, 'b>(
+    claims: &'a Claims,
+    path: &'b str,
+) -> impl Iterator<Item = (&'a Value, &'b str)> {
+    path.match_indices('.')
+        .filter_map(move |(at, _)| Some((claims.get(&path[..at])?, &path[at + 1..])))
 }
 
 fn name(claims: &Claims, claim: &str) -> Result<Option<String>, TokenRefusal> {
@@ -75,13 +87,16 @@ fn name(claims: &Claims, claim: &str) -> Result<Option<String>, TokenRefusal> {
 }
 
 fn names(claims: &Claims, claim: &str) -> Result<BTreeSet<String>, TokenRefusal> {
-    let left_out = claims.get("_claim_names").and_then(|names| names.get(claim));
+    let omitted = claims.get("_claim_names").and_then(Value::as_object);
+    let is_omitted = omitted.is_some_and(|names| {
+        names.contains_key(claim) || outer_claims(names, claim).next().is_some()
+    });
     match find(claims, claim) {
         Some(Value::Array(values)) => values.iter().map(|value| checked(claim, value)).collect(),
         Some(value) => Ok([checked(claim, value)?].into()),
         // Some providers omit long lists and refer to another service. A caller without groups would evade policies
         // that forbid something to a group.
-        None if left_out.is_some() => {
+        None if is_omitted => {
             let reason =
                 "omitted by the provider because of its length; configure a shorter list there";
             Err(TokenRefusal::Claim { claim: claim.to_owned(), reason })
@@ -111,6 +126,7 @@ mod tests {
 
     use serde_json::json;
 
+    use super::super::testing::FakeProvider;
     use super::*;
 
     fn caller(change: impl FnOnce(&mut Settings), claims: Value) -> Result<Caller, TokenRefusal> {
@@ -154,6 +170,51 @@ mod tests {
         let configure = |settings: &mut Settings| settings.claims.groups = claim.to_owned();
         let ann = caller(configure, json!({"sub": "a1", claim: ["backend"]})).unwrap();
         assert_eq!(ann.groups, set(&["backend"]));
+    }
+
+    #[tokio::test]
+    async fn a_keycloak_client_with_dots_in_its_id_gives_roles() {
+        let fake = FakeProvider::start().await;
+        let provider = fake.provider(|settings| {
+            settings.claims.roles = "resource_access.search.example.com.roles".to_owned();
+        });
+        let mut claims = fake.claims("ann");
+        let clients = json!({"search.example.com": {"roles": ["lead"]}});
+        claims.insert("resource_access".to_owned(), clients);
+        let ann = provider.sign_in(&fake.sign(&claims)).await.unwrap();
+        assert_eq!(ann.roles, set(&["lead"]));
+    }
+
+    #[test]
+    fn every_configured_claim_may_have_dots_at_every_level() {
+        let configure = |settings: &mut Settings| {
+            let path = |name: &str| format!("https://example.com/app.v1.2.{name}");
+            settings.claims.principal = vec![path("user.name")];
+            settings.claims.tenant = Some(path("org.id"));
+            settings.claims.roles = path("roles");
+            settings.claims.groups = path("a.b.groups");
+        };
+        let claims = json!({"https://example.com/app": {"v1.2": {
+            "user.name": "ann", "org": {"id": "acme"}, "roles": "lead", "a.b": {"groups": ["x"]},
+        }}});
+        let ann = caller(configure, claims).unwrap();
+        assert_eq!((ann.principal.as_str(), ann.tenant.as_str()), ("ann", "acme"));
+        assert_eq!((ann.roles, ann.groups), (set(&["lead"]), set(&["x"])));
+    }
+
+    #[test]
+    fn a_dead_end_does_not_hide_a_claim() {
+        for (claims, expected) in [
+            (json!({"a": {"x": 0}, "a.b": {"c": 1}}), Some(1)),
+            (json!({"a": "text", "a.b": {"c": 1}}), Some(1)),
+            (json!({"a.b.c": null, "a": {"b": {"c": null}}, "a.b": {"c": 1}}), Some(1)),
+            (json!({"a.b.c": 1, "a": {"b.c": 2}}), Some(1)),
+            (json!({"a": {"b": {"c": 1}}, "a.b": {"c": 2}}), Some(1)),
+            (json!({"a": {"b": 1}, "a.b": 2, "c": 3}), None),
+        ] {
+            let found = find(claims.as_object().unwrap(), "a.b.c");
+            assert_eq!(found.and_then(Value::as_i64), expected, "{claims}");
+        }
     }
 
     #[test]
@@ -200,6 +261,9 @@ mod tests {
     fn a_token_with_omitted_groups_is_refused() {
         let claims = json!({"sub": "a1", "_claim_names": {"groups": "src1"}});
         assert!(matches!(caller(|_| {}, claims), Err(TokenRefusal::Claim { .. })));
+        let nested = |settings: &mut Settings| settings.claims.groups = "a.b.groups".to_owned();
+        let claims = json!({"sub": "a1", "_claim_names": {"a.b": "src1"}});
+        assert!(matches!(caller(nested, claims), Err(TokenRefusal::Claim { .. })));
     }
 
     #[test]

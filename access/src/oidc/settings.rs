@@ -50,7 +50,7 @@ pub struct Settings {
     pub key_refresh_interval: Duration,
 }
 
-/// Names of claims. Dots lead into nested claims, as in `realm_access.roles`.
+/// Names of claims. Dots lead into nested claims, as in `realm_access.roles`, and can be part of a name at any level.
 #[derive(Clone, Debug)]
 pub struct ClaimNames {
     /// Claims that may hold the principal's name; the first claim that the token has is used. `sub` is unique and never
