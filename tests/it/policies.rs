@@ -1,4 +1,6 @@
-//! Tests of policy changes: their preview, and policies from git.
+//! Tests of policy changes: their preview, their warnings, and policies from git.
+
+mod sets;
 
 use serde_json::{Value, json};
 

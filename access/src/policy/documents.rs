@@ -99,12 +99,7 @@ impl Documents {
             let refused = |message: String| {
                 invalid(vec![Finding { document: id.to_owned(), line, column, message }])
             };
-            self.sets.extend(sets::named_by(policy).ok_or_else(|| {
-                let example = r#"`resource.sets.contains("@ann/payments")`"#;
-                refused(format!(
-                    "write the full name of a set, with the name in lower case: {example}"
-                ))
-            })?);
+            self.sets.extend(sets::named_by(policy).map_err(refused)?);
             if self.sets.len() > MAX_SETS {
                 return Err(refused(format!("policies can name at most {MAX_SETS} sets")));
             }

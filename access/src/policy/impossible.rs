@@ -37,7 +37,16 @@ fn in_expression(expression: &Expr) -> Option<Vec<ImpossibleValue>> {
         Expr::Literal(Literal::EntityUID(uid)) => {
             return Some(entity(uid.ty.0.id.as_str(), &uid.eid).into_iter().collect());
         }
-        Expr::BinaryOp { op: BinaryOp::Eq | BinaryOp::NotEq | BinaryOp::Contains, left, right } => {
+        Expr::BinaryOp {
+            op:
+                BinaryOp::Eq
+                | BinaryOp::NotEq
+                | BinaryOp::Contains
+                | BinaryOp::ContainsAny
+                | BinaryOp::ContainsAll,
+            left,
+            right,
+        } => {
             let pairs = [(attribute(left), texts(right)), (attribute(right), texts(left))];
             let each = pairs.into_iter().filter_map(|(name, texts)| Some((name?, texts)));
             each.flat_map(|(name, texts)| {

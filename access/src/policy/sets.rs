@@ -36,9 +36,9 @@ fn strings(expression: &Expr) -> Vec<String> {
     }
 }
 
-/// Returns the sets that a policy names, or `None` if the policy uses `resource.sets` for anything but testing for
+/// Returns the sets that a policy names, or a message if the policy uses `resource.sets` for anything but testing for
 /// literal full names.
-pub(super) fn named_by(policy: &Policy) -> Option<BTreeSet<String>> {
+pub(super) fn named_by(policy: &Policy) -> Result<BTreeSet<String>, String> {
     let names = |expression: &Expr| match expression {
         Expr::BinaryOp {
             op: BinaryOp::Contains | BinaryOp::ContainsAny | BinaryOp::ContainsAll,
@@ -49,5 +49,11 @@ pub(super) fn named_by(policy: &Policy) -> Option<BTreeSet<String>> {
     };
     let all = reduce(policy, &names, &|one, other| [one, other].concat(), Vec::new());
     let all = all.unwrap_or_default();
-    all.iter().all(|name| is_full_name(name)).then(|| all.into_iter().collect())
+    let advice = "write the full name of a set, with the name in lower case: \
+                  `resource.sets.contains(\"@ann/payments\")`";
+    match all.iter().find(|name| !is_full_name(name)) {
+        None => Ok(all.into_iter().collect()),
+        Some(name) if name.is_empty() => Err(advice.to_owned()),
+        Some(name) => Err(format!("no set can be named `{}`; {advice}", name.escape_debug())),
+    }
 }

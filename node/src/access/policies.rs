@@ -83,7 +83,9 @@ pub enum LoadError {
 impl Policies {
     pub async fn load(source: PolicySource, catalog: &Catalog) -> Result<Self, LoadError> {
         let (version, documents) = read(&source, catalog, None).await?;
-        let now = RwLock::new(Arc::new(evaluator(documents.as_ref(), catalog).await?));
+        let (policies, missing) = evaluator(documents.as_ref(), catalog).await?;
+        log_missing_sets(&missing);
+        let now = RwLock::new(Arc::new(policies));
         let unsettled = Mutex::new((version, Instant::now()));
         Ok(Self {
             source,
@@ -125,12 +127,13 @@ impl Policies {
             wanted = wanted.or(Some(version));
         }
         let (version, documents) = read(&self.source, catalog, wanted).await?;
-        let policies = evaluator(documents.as_ref(), catalog).await?;
+        let (policies, missing) = evaluator(documents.as_ref(), catalog).await?;
         if policies.fingerprint() != self.now().fingerprint() {
             tracing::info!(version, fingerprint = policies.fingerprint(), "policies changed");
             for warning in policies.warnings() {
                 tracing::warn!("policies: {warning}");
             }
+            log_missing_sets(&missing);
         }
         self.set(version, Arc::new(policies));
         Ok(())
@@ -157,12 +160,24 @@ impl Policies {
     }
 }
 
+/// Returns the policies with the members of their sets, and the names of the sets that do not exist.
 async fn evaluator(
     documents: Option<&BTreeMap<String, String>>,
     catalog: &Catalog,
-) -> Result<PolicyEvaluator, LoadError> {
+) -> Result<(PolicyEvaluator, Vec<String>), LoadError> {
     let policies = documents.map_or_else(PolicyEvaluator::builtin, PolicyEvaluator::new)?;
-    Ok(PolicySets::read(&policies, catalog).await?.apply(policies)?)
+    let sets = PolicySets::read(&policies, catalog).await?;
+    let missing = sets.missing(&policies);
+    Ok((sets.apply(policies)?, missing))
+}
+
+fn log_missing_sets(names: &[String]) {
+    for name in names {
+        tracing::warn!(
+            "policies: no set `{}`, so it counts as empty; correct the name or create the set",
+            name.escape_debug()
+        );
+    }
 }
 
 /// Returns the number and the documents of a version, by default the newest. `None` in place of the
@@ -262,7 +277,7 @@ impl Access {
     }
 
     /// Resolves the repository sets that the policies name to their current members.
-    pub(super) async fn with_sets(
+    pub async fn with_sets(
         &self,
         policies: PolicyEvaluator,
     ) -> Result<PolicyEvaluator, PolicyChangeError> {
@@ -282,7 +297,7 @@ impl Access {
             return Ok(false);
         }
         let (_, documents) = read(&policies.source, catalog, None).await?;
-        Ok(names_it(&evaluator(documents.as_ref(), catalog).await?))
+        Ok(names_it(&evaluator(documents.as_ref(), catalog).await?.0))
     }
 
     /// Applies a changed set to the policies of this node at once.
@@ -308,6 +323,11 @@ impl Access {
             PolicySource::Catalog => Ok(&control.policies),
             PolicySource::Path(path) => Err(PolicyChangeError::FromFiles(path.clone())),
         }
+    }
+
+    /// Returns `None` without access control.
+    pub fn policies_in_force(&self) -> Option<Arc<PolicyEvaluator>> {
+        self.control.as_ref().map(|control| control.policies.now())
     }
 
     /// Returns the version in force; `None` without access control, and for policies from files.

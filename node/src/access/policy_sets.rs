@@ -29,6 +29,13 @@ impl PolicySets {
         Ok(Self(items.filter_map(placed).collect()))
     }
 
+    /// Returns the names of the sets that the policies name, and that no tenant has.
+    pub fn missing(&self, policies: &PolicyEvaluator) -> Vec<String> {
+        let exists = |wanted: usize| self.0.iter().any(|(place, _)| *place == wanted);
+        let named = policies.sets().iter().enumerate();
+        named.filter(|(place, _)| !exists(*place)).map(|(_, name)| name.clone()).collect()
+    }
+
     pub fn revision(&self) -> u128 {
         let parts = self.0.iter().map(|(place, item)| (place, &item.tenant, &item.definition));
         xxh3_128(&json(&parts.collect::<Vec<_>>()))

@@ -28,6 +28,7 @@ use crate::api::access::{
 };
 use crate::api::problem::ProblemBody;
 use crate::api::time_of;
+use crate::saved::policy_warnings;
 
 const MAX_VERSIONS: u32 = 100;
 const MAX_PREVIEW_DECISIONS: usize = 1_000;
@@ -97,7 +98,7 @@ pub async fn replace(
 ) -> Result<Json<PolicyChanged>, Problem> {
     let new = evaluator(&request.documents)?;
     state.access.check_values(&new).map_err(invalid)?;
-    let warnings = new.warnings().iter().map(ToString::to_string).collect();
+    let warnings = policy_warnings(&state, &caller, &new).await?;
     if request.dry_run {
         let version = state.access.policy_version().unwrap_or(0);
         let preview = match state.access.is_on() {
@@ -188,6 +189,15 @@ impl From<PolicyChangeError> for Problem {
     }
 }
 
+/// Decisions reveal the members of a set, which may be private. So only callers who could put a set
+/// into the policies may test one that is not there yet.
+fn may_resolve_sets(state: &AppState, caller: &Caller, policies: &PolicyEvaluator) -> bool {
+    let is_in_force =
+        |now: Arc<PolicyEvaluator>| policies.sets().iter().all(|name| now.sets().contains(name));
+    state.access.policies_in_force().is_some_and(is_in_force)
+        || state.access.allows(caller, Action::ChangePolicies, &Resource::Cluster)
+}
+
 /// Evaluates a decision under the current or the given policies, and explains it. Changes nothing.
 #[utoipa::path(post, path = "/api/v1/policies/check", tag = "access", operation_id = "check_policies", request_body = CheckRequest, responses(
     (status = 200, body = Checked),
@@ -211,7 +221,12 @@ pub async fn check(
         scopes: None,
         request_id: String::new(),
     };
-    let others = request.documents.as_ref().map(evaluator).transpose()?;
+    let others = match request.documents.as_ref().map(evaluator).transpose()? {
+        Some(others) if may_resolve_sets(&state, &checks, &others) => {
+            Some(state.access.with_sets(others).await?)
+        }
+        others => others,
+    };
     let decide = |resource: &Resource<'_>| match &others {
         Some(others) => Some(others.decide(&caller, action, resource)),
         None => state.access.decide(&caller, action, resource),

@@ -20,7 +20,7 @@ use crate::http::AppState;
 use crate::http::access::check_scope;
 use crate::http::problem::Problem;
 
-const MAX_NAME_BYTES: usize = 64;
+pub(super) const MAX_NAME_BYTES: usize = 64;
 /// Maximum length of a description, and of the name of a person or group, in characters.
 const MAX_TEXT: usize = 200;
 /// Maximum number of people and groups that an item is shared with.

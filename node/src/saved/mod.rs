@@ -3,7 +3,9 @@
 mod defaults;
 pub mod definition;
 pub mod items;
+mod policies;
 mod queries;
 
 pub use self::defaults::DefaultSets;
+pub use self::policies::policy_warnings;
 pub use self::queries::{NO_DEFAULT, default_alert, resolve, with_sets};

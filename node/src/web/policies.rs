@@ -10,6 +10,7 @@ use super::visitor::Visitor;
 use crate::api::access::{Policies, PolicyVersion, PolicyVersionList};
 use crate::http::extract::Parameters;
 use crate::http::problem::Problem;
+use crate::saved::policy_warnings;
 
 /// Without a version, the newest is shown.
 #[derive(Debug, Default, Deserialize)]
@@ -18,10 +19,12 @@ pub struct PolicyParameters {
 }
 
 #[derive(Template)]
-#[template(path = "policies.html")]
+#[template(path = "policies_page.html")]
 struct PoliciesPage {
     policies: Policies,
     versions: Vec<(PolicyVersion, String)>,
+    /// Warnings about the policies in force, whichever version is shown.
+    warnings: Vec<String>,
 }
 
 pub async fn show(
@@ -37,5 +40,9 @@ pub async fn show(
         (version, at)
     };
     let versions = versions.into_iter().map(timed).collect();
-    page(&visitor.frame("Policies").at("/policies"), &PoliciesPage { policies, versions })
+    let warnings = match visitor.state.access.policies_in_force() {
+        Some(in_force) => policy_warnings(&visitor.state, &visitor.caller, &in_force).await?,
+        None => Vec::new(),
+    };
+    page(&visitor.frame("Policies").at("/policies"), &PoliciesPage { policies, versions, warnings })
 }
