@@ -7,6 +7,7 @@
 
 pub mod channels;
 mod chat;
+mod disclosure;
 mod mail;
 mod maintenance;
 mod queue;

@@ -12,9 +12,8 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
-use super::{Alerts, Message, SEND_TIMEOUT, SendError, chat, mail, webhook};
+use super::{Alerts, Message, SEND_TIMEOUT, SendError, chat, disclosure, mail, webhook};
 use crate::access::Permission;
-use crate::api;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
 /// How long a node reserves a delivery. If the node records no outcome in this time, the delivery
@@ -139,7 +138,16 @@ async fn attempt(
         }
     }
     let page = format!("{}/alerts/{}", alerts.server, alert.id);
-    let event = api::alerts::AlertEvent::new(event, &alerts.server);
+    let disclosed = alerts.disclose(vec![event]).await;
+    let mut disclosed =
+        disclosed.map_err(|error| internal("cannot check the event's commits", &error))?;
+    // The last attempt sends the message without the unchecked matches, so that it is not lost.
+    let is_last = due.attempts as usize >= PAUSES.len();
+    let event = disclosed.pop().filter(|event| is_last || !disclosure::is_unchecked(event));
+    let event = event.ok_or_else(|| {
+        let error = "cannot check now whether the event's commits can still be read";
+        SendError::Temporary(error.to_owned())
+    })?;
     send(alerts, channel, &Message { id: due.id, alert, event, page }).await?;
     Ok(DeliveryOutcome::Delivered)
 }

@@ -41,13 +41,15 @@ impl Summary {
             event.matches.iter().take(most).map(|one| item(event, one)).collect();
         let unlisted = match event.total.saturating_sub(items.len() as u64) {
             0 => None,
+            _ if event.withheld.is_some() && event.matches.is_empty() => None,
             1 => Some("1 more match is not listed.".to_owned()),
             more => Some(format!("{more} more matches are not listed.")),
         };
+        let reasons = [&event.withheld, &event.cut].into_iter().flatten();
         Self {
             headline: one_line(&format!("{count} in {}{revision}", event.repository)),
             items,
-            notes: unlisted.into_iter().chain(event.cut.as_deref().map(one_line)).collect(),
+            notes: unlisted.into_iter().chain(reasons.map(|reason| one_line(reason))).collect(),
         }
     }
 

@@ -64,6 +64,9 @@ pub struct Alert {
     pub state: String,
     /// Why the alert is paused, if the server or an administrator paused it.
     pub problem: Option<String>,
+    /// Whether an administrator paused the alert, so that only an administrator can resume or remove it.
+    #[serde(default)]
+    pub held: bool,
     pub channels: Vec<AlertChannel>,
     pub feed: bool,
     pub created_at: String,
@@ -89,6 +92,7 @@ impl Alert {
             owner: alert.owner,
             state: if alert.paused { "paused" } else { "active" }.to_owned(),
             problem: alert.problem,
+            held: false,
             feed: alert.feed_hash.is_some(),
             created_at: time_of(alert.created_at),
         }
@@ -142,6 +146,8 @@ pub struct AlertEvent {
     pub total: u64,
     /// Describes the limit that ended the evaluation early, if any. There may then be more matches.
     pub cut: Option<String>,
+    /// The reason, if matches are left out because their commit can no longer be read, or cannot be checked now.
+    pub withheld: Option<String>,
     /// The first 20 matches.
     pub matches: Vec<AlertMatch>,
 }
@@ -170,7 +176,7 @@ pub struct AlertMatch {
 
 impl AlertEvent {
     /// `server` is the URL of this server, without a trailing slash.
-    pub fn new(event: stored::AlertEvent, server: &str) -> Self {
+    pub fn new(event: stored::AlertEvent, withheld: Option<String>, server: &str) -> Self {
         let content = event.content;
         let described = |one: &stored::AlertMatch| AlertMatch {
             url: page_of(&content, one, server),
@@ -195,6 +201,7 @@ impl AlertEvent {
             kind: content.kind.as_str().to_owned(),
             total: content.total,
             cut: content.cut,
+            withheld,
             matches,
         }
     }

@@ -3,6 +3,7 @@
 //! The files or commits of a push go into a temporary index, which the usual engine searches. The
 //! pushes of one repository are evaluated in order.
 
+mod erasure;
 mod matches;
 mod push;
 mod query;
@@ -17,6 +18,7 @@ use aeterna_repo::catalog::{CatalogError, Fence};
 use aeterna_repo::collection::is_of_documents;
 use aeterna_repo::{ManagerError, State};
 use time::OffsetDateTime;
+use tokio::sync::Notify;
 use tokio::task::{self, JoinError, JoinSet};
 
 use self::query::Queries;
@@ -48,6 +50,15 @@ enum EvaluationError {
 }
 
 pub async fn run(state: Arc<AppState>) {
+    let changed = Notify::new();
+    tokio::select! {
+        () = evaluate_pushes(Arc::clone(&state), &changed) => {}
+        () = erasure::run(&state.manager, &changed) => {}
+    }
+}
+
+/// Runs until the node stops. Notifies `changed` when there may be new revisions or events.
+async fn evaluate_pushes(state: Arc<AppState>, changed: &Notify) {
     let mut scheduler = Scheduler::default();
     let mut tasks = JoinSet::new();
     let queries = Arc::new(Queries::default());
@@ -67,8 +78,9 @@ pub async fn run(state: Arc<AppState>) {
             Some(ended) = tasks.join_next_with_id() => {
                 let (task, result) = ended.unwrap_or_else(|error| (error.id(), Err(error.into())));
                 scheduler.end(&state, task, result);
+                changed.notify_one();
             }
-            () = state.manager.pushed() => {}
+            () = state.manager.pushed() => changed.notify_one(),
             () = tokio::time::sleep(POLL_INTERVAL) => {}
         }
     }

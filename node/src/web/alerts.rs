@@ -148,6 +148,8 @@ fn refused(problem: Problem, request: &AlertRequest) -> Result<Draft, Problem> {
 struct AlertPage {
     alert: Alert,
     is_own: bool,
+    /// Whether the alert is held, and the visitor is no administrator.
+    is_locked: bool,
     /// The secrets of a new alert, which are shown only once.
     secrets: Vec<(&'static str, Secret)>,
     /// Each event with its time.
@@ -180,7 +182,8 @@ async fn shown(
             events.push((text::time(&event.created_at), summary));
         }
     }
-    page(&frame, &AlertPage { alert, is_own, secrets, events, deliveries })
+    let is_locked = alert.held && !visitor.may(Action::ManageTokens);
+    page(&frame, &AlertPage { alert, is_own, is_locked, secrets, events, deliveries })
 }
 
 pub async fn show(visitor: Visitor, Path(id): Path<String>) -> Result<Response, Problem> {

@@ -1,6 +1,8 @@
 //! Provides the queued pushes of this node's shards to the alert evaluation, and builds a temporary index of each
 //! push's changes.
 
+mod readable;
+
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,6 +1,8 @@
 //! Tests of the delivery of search alerts; `alert_evaluation` tests which matches count as new.
 
 mod failures;
+mod gone_commits;
+mod holds;
 mod management;
 
 use std::time::{Duration, Instant};

@@ -1,9 +1,10 @@
 //! Creates alerts: checks the request, generates the secrets and encrypts them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use aeterna_access::Scope;
 use aeterna_access::token::Secret;
+use aeterna_access::{Caller, Scope};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::alerts::{self as stored, AlertLimits, AlertRefusal, Channel};
 use axum::Json;
@@ -12,7 +13,7 @@ use axum::http::StatusCode;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-use super::{audit, check_may_change, feed};
+use super::{audit, check_may_change, check_not_held, described, feed};
 use crate::alerts::channels::{self, ChannelSecrets, EMAIL, SLACK, TEAMS, WEBHOOK};
 use crate::alerts::summary::one_line;
 use crate::api::alerts::{Alert, AlertRequest, CreatedAlert};
@@ -30,6 +31,7 @@ const MAX_NAME_CHARS: usize = 100;
 #[utoipa::path(post, path = "/api/v1/alerts", tag = "alerts", operation_id = "create_alert", request_body = AlertRequest, responses(
     (status = 201, body = CreatedAlert),
     (status = 400, description = "The name, the query or a destination is refused", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "An administrator paused the caller's alert with this query", body = ProblemBody, content_type = "application/problem+json"),
     (status = 409, description = "The name is taken, or a limit is reached", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn create(
@@ -42,6 +44,7 @@ pub async fn create(
     check_scope(&caller, Scope::Search)?;
     let (name, query) = (checked_name(&request.name)?, request.query.trim());
     check_query(&state, &caller, query).await?;
+    check_replaces_no_held(&state, &caller, query).await?;
     let signing_secret = request.webhook_url.as_ref().map(|_| channels::new_signing_secret());
     let signing_secret = signing_secret.transpose().map_err(no_randomness)?;
     let feed_token = request.feed.then(Secret::random).transpose().map_err(no_randomness)?;
@@ -73,6 +76,26 @@ pub async fn create(
         Secret::new(format!("{}/feeds/{}?token={}", state.alerts.server, new.id, token.expose()))
     });
     Ok((StatusCode::CREATED, Json(CreatedAlert { alert, signing_secret, feed_url })))
+}
+
+/// Refuses the query of one of the caller's held alerts, whatever the order and case of its words.
+async fn check_replaces_no_held(
+    state: &AppState,
+    caller: &Caller,
+    query: &str,
+) -> Result<(), Problem> {
+    let words = |query: &str| -> BTreeSet<String> {
+        query.split_whitespace().map(str::to_lowercase).collect()
+    };
+    let own = state.manager.catalog().alerts(&caller.tenant, Some(&caller.principal)).await;
+    let own = own.map_err(ManagerError::from)?;
+    for alert in own {
+        if alert.paused && words(&alert.query) == words(query) {
+            let alert = described(state, caller, alert).await?;
+            check_not_held(state, caller, "add", &alert).await?;
+        }
+    }
+    Ok(())
 }
 
 fn no_randomness(error: impl std::fmt::Display) -> Problem {

@@ -15,10 +15,10 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::{audit, check_may_change, described, not_found, own};
+use super::{audit, check_may_change, check_not_held, described, not_found, own};
 use crate::access::PermissionsUnavailable;
 use crate::alerts::{SEND_TIMEOUT, TESTS_PER_HOUR};
-use crate::api::alerts::{AlertDeliveryList, AlertEvent, AlertEventList};
+use crate::api::alerts::{AlertDeliveryList, AlertEventList};
 use crate::api::problem::ProblemBody;
 use crate::http::AppState;
 use crate::http::access::Authorized;
@@ -79,8 +79,7 @@ pub async fn events(
     let found = state.manager.catalog().alert_events(alert.id, limit_of(parameters.limit)?).await;
     let found = found.map_err(ManagerError::from)?;
     let found = visible(&state, &caller, found, |event| event.repository).await?;
-    let events = found.into_iter().map(|event| AlertEvent::new(event, &state.alerts.server));
-    Ok(Json(AlertEventList { events: events.collect() }))
+    Ok(Json(AlertEventList { events: state.alerts.disclose(found).await? }))
 }
 
 /// Lists the newest deliveries of an alert, without those about repositories that the caller may
@@ -107,6 +106,7 @@ pub async fn deliveries(
 #[utoipa::path(post, path = "/api/v1/alerts/{id}/test", tag = "alerts", operation_id = "test_alert",
     params(("id" = String, Path, description = "Id or name of the alert")), responses(
     (status = 200, body = AlertDeliveryList),
+    (status = 403, description = "An administrator paused the alert", body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
     (status = 429, description = "The caller has sent too many test messages", body = ProblemBody, content_type = "application/problem+json"),
 ))]
@@ -118,6 +118,9 @@ pub async fn test(
 ) -> Result<Json<AlertDeliveryList>, Problem> {
     check_may_change(&caller)?;
     let alert = own(&state, &caller, &id).await?;
+    let id = alert.id;
+    let alert = described(&state, &caller, alert).await?;
+    check_not_held(&state, &caller, "test", &alert).await?;
     state.alerts.tests.take(&caller.tenant, &caller.principal).map_err(|wait| {
         let detail = format!(
             "you have tested alerts {TESTS_PER_HOUR} times within an hour; try again later"
@@ -125,8 +128,6 @@ pub async fn test(
         Problem::new(StatusCode::TOO_MANY_REQUESTS, "rate-limit-exceeded", detail)
             .retry_after(wait.as_secs() + 1)
     })?;
-    let id = alert.id;
-    let alert = described(&state, &caller, alert).await?;
     audit(&state, &caller, "test", &alert).await?;
     let catalog = state.manager.catalog();
     let key = format!("test {}", Uuid::now_v7());

@@ -106,8 +106,8 @@ pub async fn feed(
     let events = visible_events(&state, &alert).await?;
     let page = format!("{}/alerts/{id}", state.alerts.server);
     let updated = time_of(events.first().map_or(alert.created_at, |event| event.created_at));
-    let entry = |event: stored::AlertEvent| -> Result<Entry, askama::Error> {
-        let event = AlertEvent::new(event, &state.alerts.server);
+    let events = state.alerts.disclose(events).await?;
+    let entry = |event: AlertEvent| -> Result<Entry, askama::Error> {
         let summary = Summary::new(&event, usize::MAX);
         Ok(Entry {
             html: Matches { summary: &summary }.render()?,

@@ -1,5 +1,5 @@
 //! `/api/v1/alerts`. People manage their own alerts. Callers with `ManageTokens` can also list, pause and remove
-//! everyone's alerts, but not read their events.
+//! everyone's alerts, but not read their events. An alert that they pause is held: only they can resume or remove it.
 
 mod create;
 mod events;
@@ -93,8 +93,36 @@ async fn described(
     caller: &Caller,
     alert: stored::Alert,
 ) -> Result<Alert, Problem> {
-    let channels = state.manager.catalog().alert_channels(&alert.tenant, Some(&alert.owner)).await;
-    Ok(Alert::new(alert, &channels.map_err(ManagerError::from)?, &caller.principal))
+    let catalog = state.manager.catalog();
+    let held = catalog.held_alerts(&alert.tenant).await.map_err(ManagerError::from)?;
+    let held = held.contains(&alert.id);
+    let channels = catalog.alert_channels(&alert.tenant, Some(&alert.owner)).await;
+    let channels = channels.map_err(ManagerError::from)?;
+    Ok(Alert { held, ..Alert::new(alert, &channels, &caller.principal) })
+}
+
+/// Reads an alert again after a change, since a concurrent one may have prevailed.
+async fn changed(state: &AppState, caller: &Caller, id: Uuid) -> Result<Json<Alert>, Problem> {
+    let alert = state.manager.catalog().alert(id).await.map_err(ManagerError::from)?;
+    described(state, caller, alert.ok_or_else(not_found)?).await.map(Json)
+}
+
+/// Refuses an operation on a held alert and records the refusal, unless the caller is an administrator.
+async fn check_not_held(
+    state: &AppState,
+    caller: &Caller,
+    operation: &str,
+    alert: &Alert,
+) -> Result<(), Problem> {
+    if !alert.held || is_administrator(state, caller) {
+        return Ok(());
+    }
+    record(state, caller, operation, alert, false).await?;
+    let detail = format!(
+        "an administrator paused your alert `{}`; ask an administrator to resume or remove it",
+        alert.name
+    );
+    Err(Problem::new(StatusCode::FORBIDDEN, "not-permitted", detail))
 }
 
 /// Records an operation in the audit log, before it is performed.
@@ -104,10 +132,20 @@ async fn audit(
     operation: &str,
     alert: &Alert,
 ) -> Result<(), Problem> {
+    record(state, caller, operation, alert, true).await
+}
+
+async fn record(
+    state: &AppState,
+    caller: &Caller,
+    operation: &str,
+    alert: &Alert,
+    is_allowed: bool,
+) -> Result<(), Problem> {
     let Alert { id, name, owner, query, .. } = alert;
     let name = format!("alert {name} of {owner} to [{}]: {query}", alert.destinations());
     let object = Object { name, url: None, id: Some(id.clone()) };
-    let recorded = state.access.record_as(caller, AUDITED_AS, &object, operation, true).await;
+    let recorded = state.access.record_as(caller, AUDITED_AS, &object, operation, is_allowed).await;
     Ok(recorded.map_err(ManagerError::from)?)
 }
 
@@ -131,10 +169,12 @@ pub async fn list(
     let mut channels =
         catalog.alert_channels(&caller.tenant, owner).await.map_err(ManagerError::from)?;
     channels.sort_by_key(|channel| channel.alert);
+    let held = catalog.held_alerts(&caller.tenant).await.map_err(ManagerError::from)?;
     let described = |alert: stored::Alert| {
         let start = channels.partition_point(|channel| channel.alert < alert.id);
         let end = channels.partition_point(|channel| channel.alert <= alert.id);
-        Alert::new(alert, &channels[start..end], &caller.principal)
+        let held = held.contains(&alert.id);
+        Alert { held, ..Alert::new(alert, &channels[start..end], &caller.principal) }
     };
     Ok(Json(AlertList { alerts: alerts.into_iter().map(described).collect() }))
 }
@@ -172,17 +212,23 @@ pub async fn pause(
     let (id, is_own) = (alert.id, alert.owner == caller.principal);
     let alert = described(&state, &caller, alert).await?;
     audit(&state, &caller, "pause", &alert).await?;
-    let problem = (!is_own).then(|| format!("{} paused the alert", caller.principal));
-    let paused = state.manager.catalog().pause_alert(id, problem.as_deref()).await;
+    let catalog = state.manager.catalog();
+    let paused = match is_own {
+        true => catalog.pause_alert(id, None).await,
+        false => catalog.hold_alert(id, &caller.principal).await,
+    };
     paused.map_err(ManagerError::from)?;
-    Ok(Json(Alert { state: "paused".to_owned(), problem, ..alert }))
+    changed(&state, &caller, id).await
 }
 
 /// Resumes an alert under the caller's current sign-in. Changes during the pause are not reported.
+///
+/// An alert that an administrator paused needs an administrator, and keeps its owner's sign-in.
 #[utoipa::path(post, path = "/api/v1/alerts/{id}/resume", tag = "alerts", operation_id = "resume_alert",
     params(("id" = String, Path, description = "Id or name of the alert")), responses(
     (status = 200, body = Alert),
     (status = 400, description = "The query is no longer valid", body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "An administrator paused the alert", body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn resume(
@@ -192,20 +238,33 @@ pub async fn resume(
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<Json<Alert>, Problem> {
     check_may_change(&caller)?;
-    let alert = own(&state, &caller, &id).await?;
-    check_query(&state, &caller, &alert.query).await?;
-    let id = alert.id;
+    let alert = managed(&state, &caller, &id).await?;
+    let (id, is_own) = (alert.id, alert.owner == caller.principal);
     let alert = described(&state, &caller, alert).await?;
+    check_not_held(&state, &caller, "resume", &alert).await?;
+    if is_own {
+        check_scope(&caller, Scope::Search)?;
+        check_query(&state, &caller, &alert.query).await?;
+    } else if !alert.held {
+        return Err(not_found());
+    }
     audit(&state, &caller, "resume", &alert).await?;
-    let credential = state.access.alert_credential(&caller);
-    state.manager.catalog().resume_alert(id, &credential).await.map_err(ManagerError::from)?;
-    Ok(Json(Alert { state: "active".to_owned(), problem: None, ..alert }))
+    let catalog = state.manager.catalog();
+    if alert.held {
+        catalog.release_alert(id).await.map_err(ManagerError::from)?;
+    }
+    if is_own {
+        let credential = state.access.alert_credential(&caller);
+        catalog.resume_alert(id, &credential).await.map_err(ManagerError::from)?;
+    }
+    changed(&state, &caller, id).await
 }
 
 /// Removes an alert with its events and deliveries.
 #[utoipa::path(delete, path = "/api/v1/alerts/{id}", tag = "alerts", operation_id = "remove_alert",
     params(("id" = String, Path, description = "Id or name of the alert")), responses(
     (status = 204, description = "The alert was removed"),
+    (status = 403, description = "An administrator paused the alert", body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, description = "The caller has no such alert", body = ProblemBody, content_type = "application/problem+json"),
 ))]
 pub async fn remove(
@@ -218,6 +277,7 @@ pub async fn remove(
     let alert = managed(&state, &caller, &id).await?;
     let id = alert.id;
     let alert = described(&state, &caller, alert).await?;
+    check_not_held(&state, &caller, "remove", &alert).await?;
     audit(&state, &caller, "remove", &alert).await?;
     state.manager.catalog().remove_alert(id).await.map_err(ManagerError::from)?;
     Ok(StatusCode::NO_CONTENT)

@@ -76,6 +76,25 @@ pub struct EventContent {
     pub matches: Vec<AlertMatch>,
 }
 
+impl EventContent {
+    /// Returns the commit of each match. Issues and pull requests have none.
+    pub fn commits(&self) -> impl Iterator<Item = &str> {
+        self.matches.iter().filter_map(|one| one.commit.as_deref().or(self.commit.as_deref()))
+    }
+
+    /// Removes the matches of the selected commits, and returns whether there were any.
+    pub fn remove_matches(&mut self, is_selected: impl Fn(&str) -> bool) -> bool {
+        let (before, pushed) = (self.matches.len(), self.commit.as_deref());
+        self.matches.retain(|one| !one.commit.as_deref().or(pushed).is_some_and(&is_selected));
+        self.matches.len() < before
+    }
+
+    /// Returns whether matches were removed after the event was recorded.
+    pub fn lacks_matches(&self) -> bool {
+        (self.matches.len() as u64) < self.total.min(MAX_MATCHES as u64)
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewAlertEvent {
     pub alert: Uuid,
@@ -112,7 +131,7 @@ impl NewAlertEvent {
     }
 }
 
-type EventRow = (Uuid, Option<Uuid>, String, i64);
+pub(super) type EventRow = (Uuid, Option<Uuid>, String, i64);
 
 pub(super) fn event_of(
     (id, repository, content, created_at): EventRow,

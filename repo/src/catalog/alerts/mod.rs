@@ -1,6 +1,7 @@
 //! Search alerts and their channels. An alert has an event for each change with new matches, and
 //! an event has a delivery for each channel.
 
+mod commits;
 mod deliveries;
 mod events;
 
@@ -131,6 +132,13 @@ macro_rules! select_alerts {
     };
 }
 
+/// The condition for an alert that an administrator paused. Nodes of earlier releases record only the reason.
+macro_rules! is_held {
+    () => {
+        "(held OR COALESCE(problem, '') LIKE '% paused the alert')"
+    };
+}
+
 impl Catalog {
     /// Stores an alert with its channels, unless its name is taken or a limit is reached.
     pub async fn add_alert(
@@ -239,15 +247,34 @@ impl Catalog {
     }
 
     /// Pauses an alert and cancels its pending deliveries. `problem` is the reason if the server, not a user, pauses
-    /// the alert.
+    /// the alert. A held alert stays held, and keeps its reason.
     pub async fn pause_alert(&self, id: Uuid, problem: Option<&str>) -> Result<(), CatalogError> {
+        self.pause_or_hold_alert(id, problem, false).await
+    }
+
+    /// Pauses an alert so that its owner cannot resume it, until [`Catalog::release_alert`].
+    pub async fn hold_alert(&self, id: Uuid, administrator: &str) -> Result<(), CatalogError> {
+        let problem = format!("{administrator} paused the alert");
+        self.pause_or_hold_alert(id, Some(&problem), true).await
+    }
+
+    async fn pause_or_hold_alert(
+        &self,
+        id: Uuid,
+        problem: Option<&str>,
+        hold: bool,
+    ) -> Result<(), CatalogError> {
         let failed = || CatalogError::database("pausing an alert");
         in_transaction!(self, "pausing an alert", tx => {
-            sqlx::query(
-                "UPDATE codesearch_alerts SET paused = TRUE, problem = $2 WHERE id = $1",
-            )
+            sqlx::query(concat!(
+                "UPDATE codesearch_alerts SET paused = TRUE, problem = $2, held = $3 \
+                 WHERE id = $1 AND ($3 OR NOT ",
+                is_held!(),
+                ")"
+            ))
             .bind(id)
             .bind(problem.map(shortened))
+            .bind(hold)
             .execute(&mut *tx)
             .await
             .map_err(failed())?;
@@ -265,12 +292,41 @@ impl Catalog {
         Ok(())
     }
 
-    /// Resumes an alert under its owner's current sign-in.
+    /// Lists the held alerts of a tenant.
+    pub async fn held_alerts(&self, tenant: &str) -> Result<Vec<Uuid>, CatalogError> {
+        let rows: Result<Vec<(Uuid,)>, _> = on!(self, pool => sqlx::query_as(concat!(
+            "SELECT id FROM codesearch_alerts WHERE tenant = $1 AND ",
+            is_held!()
+        ))
+        .bind(tenant)
+        .fetch_all(pool)
+        .await);
+        let rows = rows.map_err(CatalogError::database("reading alerts"))?;
+        Ok(rows.into_iter().map(|(id,)| id).collect())
+    }
+
+    /// Resumes a held alert under the sign-in that it has.
+    pub async fn release_alert(&self, id: Uuid) -> Result<(), CatalogError> {
+        let released = on!(self, pool => sqlx::query(concat!(
+            "UPDATE codesearch_alerts SET paused = FALSE, held = FALSE, problem = NULL, since = $2 \
+             WHERE id = $1 AND ",
+            is_held!()
+        ))
+        .bind(id)
+        .bind(now())
+        .execute(pool)
+        .await
+        .map(drop));
+        released.map_err(CatalogError::database("resuming an alert"))
+    }
+
+    /// Resumes an alert under its owner's current sign-in, unless it is held.
     pub async fn resume_alert(&self, id: Uuid, credential: &str) -> Result<(), CatalogError> {
-        let resumed = on!(self, pool => sqlx::query(
+        let resumed = on!(self, pool => sqlx::query(concat!(
             "UPDATE codesearch_alerts SET paused = FALSE, problem = NULL, credential = $2, \
-             since = CASE WHEN paused THEN $3 ELSE since END WHERE id = $1",
-        )
+             since = CASE WHEN paused THEN $3 ELSE since END WHERE id = $1 AND NOT ",
+            is_held!()
+        ))
         .bind(id)
         .bind(credential)
         .bind(now())
