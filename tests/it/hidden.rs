@@ -1,5 +1,6 @@
 //! Compares answers to callers who may not find a repository with those of a server without it.
 
+mod features;
 mod routes;
 
 use std::collections::BTreeSet;
@@ -140,6 +141,14 @@ impl World {
         let target = "/api/v1/search?q=needle+count:all&explain=true";
         let answer = self.send("GET", target, "", ADMINISTRATOR).json();
         answer["explain"]["segments"].as_u64().unwrap()
+    }
+
+    fn wait_for_merge(&self) {
+        let until = Instant::now() + PATIENCE;
+        while self.segments() > 1 {
+            assert!(Instant::now() < until, "nothing was merged");
+            std::thread::sleep(Duration::from_millis(20));
+        }
     }
 
     /// Sends every request of `routes::ASKED` as Ann and as Lea, and returns the responses.
@@ -284,11 +293,7 @@ fn answers_do_not_depend_on_a_hidden_repository() {
     world.hide_on(&forge);
     world.add(&world.secret, "secret/plans");
     // After the merge, the hidden repository shares a segment with all other repositories.
-    let until = Instant::now() + PATIENCE;
-    while world.segments() > 1 {
-        assert!(Instant::now() < until, "nothing was merged");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    world.wait_for_merge();
     for ((request, without), (_, with)) in without.into_iter().zip(world.answers()) {
         assert_eq!(with, without, "{request}");
     }
