@@ -15,7 +15,6 @@ mod cli;
 mod cluster;
 mod config;
 mod evaluation;
-mod files;
 mod first_pages;
 mod forges;
 mod gather;

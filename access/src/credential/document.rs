@@ -1,7 +1,7 @@
 //! Storage of the encrypted document that holds all credentials. Each change writes a complete new document, numbered
 //! one higher than the last.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
@@ -92,7 +92,7 @@ impl FolderDocuments {
             written => written,
         };
         created.and(removed)?;
-        File::open(&self.0)?.sync_all()?;
+        aeterna_files::sync_folder(&self.0)?;
         for earlier in self.numbers()?.into_iter().filter(|earlier| *earlier < number) {
             match fs::remove_file(self.path(earlier)) {
                 Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),

@@ -1,9 +1,8 @@
 //! The file with the encryption keys. It is read for each use, so that keys can be rotated without a restart.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{ErrorKind, Write};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::io::ErrorKind;
+use std::path::PathBuf;
 
 use super::error::CredentialError;
 use super::sealed::SealingKeys;
@@ -46,20 +45,9 @@ impl KeyFile {
         self.read()
     }
 
-    /// Writes to a temporary file and renames it, so that the key file is never incomplete.
     fn create(&self) -> std::io::Result<()> {
         let key = Secret::random().map_err(std::io::Error::other)?;
-        let partial = self.path.with_added_extension("partial");
-        let mut file = OpenOptions::new()
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(0o600)
-            .open(&partial)?;
-        file.write_all(format!("{}\n", key.expose()).as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&partial, &self.path)?;
-        File::open(self.path.parent().unwrap_or(Path::new(".")))?.sync_all()
+        aeterna_files::write_durably(&self.path, format!("{}\n", key.expose()).as_bytes())
     }
 
     fn failed(&self, reason: impl std::fmt::Display) -> CredentialError {

@@ -1,9 +1,10 @@
 //! The number of shards that a folder was created for. It determines the shard of each repository.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use aeterna_files::{DEFAULT_MODE, write_and_rename};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::manifest::sync_folder;
@@ -79,9 +80,7 @@ fn recount(folder: &Path, text: &str) -> Result<u32, IndexError> {
 fn write(folder: &Path, count: u32) -> Result<(), IndexError> {
     let path = folder.join(COUNT_FILE);
     let temporary = folder.join("shards.tmp");
-    fs::write(&temporary, text_of(count))
-        .and_then(|()| File::open(&temporary)?.sync_all())
-        .and_then(|()| fs::rename(&temporary, &path))
+    write_and_rename(&temporary, &path, DEFAULT_MODE, text_of(count).as_bytes())
         .map_err(IndexError::io("cannot write", &path))?;
     sync_folder(folder)
 }

@@ -200,9 +200,6 @@ impl Manifest {
     }
 }
 
-/// Syncs a folder, which makes the names of its files durable.
 pub(crate) fn sync_folder(folder: &Path) -> Result<(), IndexError> {
-    File::open(folder)
-        .and_then(|folder| folder.sync_all())
-        .map_err(IndexError::io("cannot sync", folder))
+    aeterna_files::sync_folder(folder).map_err(IndexError::io("cannot sync", folder))
 }

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use aeterna_files::write_durably;
 use serde::{Deserialize, Serialize};
 
 use crate::config::{self, ListenAddress};
-use crate::files::write_durably;
 
 pub const SERVER_VARIABLE: &str = "AETERNA_SERVER";
 const FILE: &str = "client.toml";

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use aeterna_access::token::Secret;
+use aeterna_files::write_durably;
 
 use crate::api::access::Credential;
 use crate::config;
-use crate::files::write_durably;
 
 pub const TOKEN_VARIABLE: &str = "AETERNA_TOKEN";
 const FILE: &str = "credentials.json";

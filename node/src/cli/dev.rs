@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
+use aeterna_files::write_durably;
 use serde::{Deserialize, Serialize};
 use tokio::process::{Child, Command};
 use tokio::signal::unix::{SignalKind, signal};
@@ -18,7 +19,6 @@ use super::client::Client;
 use super::cluster::{fetch_status, redraw, table};
 use super::cluster_args::ClusterDevArgs;
 use super::{CommandError, Exit};
-use crate::files::write_durably;
 use crate::serve::{FolderLocks, SERVER_FILE, ServerFacts, is_other_server_file};
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);

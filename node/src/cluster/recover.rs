@@ -19,6 +19,7 @@ use aeterna_cluster::name::{Epoch, NodeName, ShardId};
 use aeterna_cluster::peers::{Peers, PeersConfig, system_clock};
 use aeterna_cluster::shard_map::{Command, ShardMap};
 use aeterna_cluster::supervisor::{PeerApi, Proposed};
+use aeterna_files::write_durably;
 use aeterna_repo::catalog::Catalog;
 use aeterna_repo::cold_storage::{ClusterClaim, ColdLimits, ColdStorage, Recovery};
 use futures_util::future::join_all;
@@ -29,7 +30,6 @@ use super::start::{self, StartError};
 use super::{Cluster, FOLDER, GOSSIP_EVERY, GOSSIP_GRACE, RAFT_FOLDER, start::SavedIdentity};
 use crate::api::json;
 use crate::config::Config;
-use crate::files::write_durably;
 
 /// How long to gossip in search of running nodes.
 const GOSSIP_TIME: Duration = Duration::from_secs(4);

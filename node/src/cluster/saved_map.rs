@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aeterna_cluster::shard_map::ShardMap;
+use aeterna_files::write_durably;
 use aeterna_repo::cold_storage::ClusterClaim;
 
 use super::Cluster;
-use crate::files::write_durably;
 
 const FILE: &str = "shard-map";
 const SAVE_EVERY: Duration = Duration::from_secs(1);

@@ -11,6 +11,7 @@ use aeterna_cluster::gossip::GossipError;
 use aeterna_cluster::gossip::seal::{ClusterKey, ClusterKeys};
 use aeterna_cluster::name::{BadNodeName, NodeName};
 use aeterna_cluster::peers::PeerTls;
+use aeterna_files::write_durably;
 use aeterna_repo::catalog::CatalogError;
 use aeterna_repo::cold_storage::{
     ClusterClaim, ColdError, ColdStorage, ColdStorageConfig, Recovery,
@@ -21,7 +22,6 @@ use uuid::Uuid;
 use super::restore_guard;
 use crate::api::json;
 use crate::config::{ColdProvider, Config};
-use crate::files::write_durably;
 use crate::starting::Starting;
 
 const CLAIM_FILE: &str = "claim.json";

@@ -349,5 +349,5 @@ fn write(file: &mut File, owner: &Owner, folder: &Path) -> io::Result<()> {
     file.rewind()?;
     file.write_all(format!("{text}\n").as_bytes())?;
     file.sync_all()?;
-    File::open(folder)?.sync_all()
+    aeterna_files::sync_folder(folder)
 }

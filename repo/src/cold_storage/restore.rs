@@ -172,11 +172,8 @@ pub(crate) fn sync_files(manifest: &ColdManifest, folder: &Path) -> Result<(), C
     sync_folder(folder)
 }
 
-/// Syncs a folder, so that new names in it survive a crash.
 pub(crate) fn sync_folder(folder: &Path) -> Result<(), ColdError> {
-    File::open(folder)
-        .and_then(|folder| folder.sync_all())
-        .map_err(ColdError::io("cannot sync", folder))
+    aeterna_files::sync_folder(folder).map_err(ColdError::io("cannot sync", folder))
 }
 
 pub(crate) fn empty_folder(folder: &Path) -> Result<(), ColdError> {

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use gix::hash::Kind as HashKind;
@@ -190,15 +189,12 @@ fn folder_size(folder: &Path) -> u64 {
 /// Replaces a file atomically. After a crash, it has either the old or the new bytes.
 pub(crate) fn write_durably(path: &Path, bytes: &[u8]) -> Result<(), GitError> {
     let temporary = path.with_extension("new");
-    let mut file = File::create(&temporary).map_err(GitError::io("cannot create", &temporary))?;
-    file.write_all(bytes)
-        .and_then(|()| file.sync_all())
-        .map_err(GitError::io("cannot write", &temporary))?;
-    fs::rename(&temporary, path).map_err(GitError::io("cannot replace", path))?;
+    aeterna_files::write_and_rename(&temporary, path, aeterna_files::DEFAULT_MODE, bytes)
+        .map_err(GitError::io("cannot write", path))?;
     sync_folder(path.parent().unwrap_or(path))
 }
 
 /// Syncs a folder, so that new and renamed files in it survive a crash.
 pub(crate) fn sync_folder(folder: &Path) -> Result<(), GitError> {
-    File::open(folder).and_then(|file| file.sync_all()).map_err(GitError::io("cannot sync", folder))
+    aeterna_files::sync_folder(folder).map_err(GitError::io("cannot sync", folder))
 }

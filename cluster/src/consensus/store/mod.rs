@@ -20,6 +20,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use aeterna_files::sync_folder;
 use async_trait::async_trait;
 use redb::{Database, ReadTransaction, ReadableDatabase, TableDefinition, WriteTransaction};
 use serde::de::DeserializeOwned;
@@ -262,9 +263,4 @@ fn make_tables(database: &Database) -> Result<(), redb::Error> {
 fn value(transaction: &ReadTransaction, key: &str) -> Result<Option<Vec<u8>>, redb::Error> {
     let found = transaction.open_table(VALUES)?.get(key)?;
     Ok(found.map(|found| found.value().to_vec()))
-}
-
-/// Syncs a folder, so that new names in it survive a loss of power.
-fn sync_folder(folder: &Path) -> io::Result<()> {
-    fs::File::open(folder)?.sync_all()
 }

@@ -4,7 +4,9 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::{COMMITTED, FILE, Identity, PURGED, Store, StoreError, VOTE, sync_folder};
+use aeterna_files::sync_folder;
+
+use super::{COMMITTED, FILE, Identity, PURGED, Store, StoreError, VOTE};
 use crate::codec;
 use crate::consensus::error::ConsensusError;
 use crate::consensus::limits::MAX_SNAPSHOT_BYTES;
