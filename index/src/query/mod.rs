@@ -47,7 +47,7 @@ pub use foreign_syntax::{Interpretations, interpretations};
 pub(crate) use history::Field;
 pub use history::{HistoryKind, history_kind};
 pub use names::{NameMatch, NameMatcher};
-pub use options::{LanguageNames, ParseOptions};
+pub use options::{AnyLanguage, LanguageNames, ParseOptions};
 pub use parse::{Query, about, parse};
 pub use past::PastRevision;
 pub use restate::{as_phrase, in_slashes, quoted, with_whole_words};

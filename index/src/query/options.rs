@@ -15,6 +15,19 @@ pub trait LanguageNames {
     }
 }
 
+/// Accepts every language name, for parses in which languages do not matter.
+pub struct AnyLanguage;
+
+impl LanguageNames for AnyLanguage {
+    fn canonical(&self, _: &str) -> Option<&'static str> {
+        Some("any")
+    }
+
+    fn nearest(&self, _: &str) -> Vec<&'static str> {
+        Vec::new()
+    }
+}
+
 /// Limits and environment of the parser.
 #[derive(Clone, Copy)]
 pub struct ParseOptions<'a> {

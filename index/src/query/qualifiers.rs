@@ -129,30 +129,11 @@ pub(super) fn misspelled(name: &str) -> Vec<&'static str> {
     let mut near: Vec<(usize, &'static str)> = NAMES
         .iter()
         .filter(|(known, _)| known.len() >= 4 && (most == 2 || known[..1] == name[..1]))
-        .map(|(known, _)| (distance(&name, known), *known))
+        .map(|(known, _)| (strsim::osa_distance(&name, known), *known))
         .filter(|(distance, _)| *distance <= most)
         .collect();
     near.sort_unstable();
     near.into_iter().map(|(_, known)| known).collect()
-}
-
-/// Returns the number of insertions, deletions, substitutions and swaps of neighbours between two names.
-fn distance(a: &str, b: &str) -> usize {
-    let (a, b) = (a.as_bytes(), b.as_bytes());
-    let mut before_last: Vec<usize> = Vec::new();
-    let mut last: Vec<usize> = (0..=b.len()).collect();
-    for i in 1..=a.len() {
-        let mut row = vec![i; b.len() + 1];
-        for j in 1..=b.len() {
-            let substitution = last[j - 1] + usize::from(a[i - 1] != b[j - 1]);
-            row[j] = substitution.min(last[j] + 1).min(row[j - 1] + 1);
-            if i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] {
-                row[j] = row[j].min(before_last[j - 2] + 1);
-            }
-        }
-        before_last = std::mem::replace(&mut last, row);
-    }
-    last[b.len()]
 }
 
 #[cfg(test)]

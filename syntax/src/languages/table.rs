@@ -134,24 +134,8 @@ fn distance(wanted: &str, other: &str) -> Option<usize> {
     if wanted.len().abs_diff(other.len()) > allowed {
         return None;
     }
-    let distance = edits(wanted.as_bytes(), other.as_bytes());
+    // Edits are counted in bytes, like the lengths above.
+    let bytes = |name: &str| name.bytes().map(char::from).collect::<String>();
+    let distance = strsim::osa_distance(&bytes(wanted), &bytes(other));
     (distance <= allowed).then_some(distance)
-}
-
-/// Returns the Damerau-Levenshtein distance, in which swapping two neighbouring letters is one edit.
-fn edits(a: &[u8], b: &[u8]) -> usize {
-    let mut before = vec![0; b.len() + 1];
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for i in 1..=a.len() {
-        let mut next = vec![i; b.len() + 1];
-        for j in 1..=b.len() {
-            let replaced = row[j - 1] + usize::from(a[i - 1] != b[j - 1]);
-            next[j] = replaced.min(row[j] + 1).min(next[j - 1] + 1);
-            if i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] {
-                next[j] = next[j].min(before[j - 2] + 1);
-            }
-        }
-        before = std::mem::replace(&mut row, next);
-    }
-    row[b.len()]
 }
