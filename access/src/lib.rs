@@ -2,6 +2,45 @@
 //!
 //! The crate does not depend on the HTTP server, the cluster or git. The catalog in `aeterna-repo` stores tokens,
 //! policies and audit records. Credentials are stored in an encrypted document, outside of the database.
+//!
+//! # How a request is checked
+//!
+//! 1. An API [`token`], a browser's [`session`] or a token of the [`oidc`] provider identifies a [`Caller`], with a
+//!    tenant, roles and groups.
+//! 2. A [`PolicyEvaluator`](policy::PolicyEvaluator) decides whether the caller may do an [`Action`] on a
+//!    [`Resource`](policy::Resource). For a search, it selects the repositories that the caller may find. A token's
+//!    [`Scope`]s can only restrict what the policies permit.
+//! 3. The [`Decision`](policy::Decision) names the policies that determined it. [`audit`] has the records of what was
+//!    done.
+//!
+//! # Example
+//!
+//! With the default policies, no role reaches into another tenant:
+//!
+//! ```
+//! use aeterna_access::policy::{PolicyEvaluator, RepositoryAttributes, Resource};
+//! use aeterna_access::{Action, Caller};
+//!
+//! let policies = PolicyEvaluator::builtin()?;
+//! let caller = Caller::local();
+//! let may_read = |tenant: &str| {
+//!     let repository = Resource::Repository(RepositoryAttributes {
+//!         id: uuid::Uuid::from_u128(1),
+//!         tenant,
+//!         name: "acme/tools",
+//!         public: false,
+//!         fork: false,
+//!         archived: false,
+//!         topics: &[],
+//!         description: "",
+//!         default_branch: "main",
+//!     });
+//!     policies.decide(&caller, Action::ReadRepository, &repository).allowed
+//! };
+//! assert!(may_read(&caller.tenant));
+//! assert!(!may_read("other"));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 pub mod action;
 pub mod audit;

@@ -1,6 +1,33 @@
 //! API clients for GitHub, GitLab, Gitea, Forgejo and Bitbucket.
 //!
 //! The crate does not depend on the catalog, git or this server's API.
+//!
+//! An [`Address`] names a forge of some [`Kind`], or one owner on it. [`open`] makes a [`Forge`] for it, with the
+//! credential in [`ClientOptions`]. The client lists repositories in [`Page`]s, and reads their [`Readers`] and
+//! [`Tickets`], in types that are the same for all forges.
+//!
+//! When a forge reports a change, [`webhook`] verifies the message and says which repository it is about.
+//!
+//! # Example
+//!
+//! ```
+//! use aeterna_forge::webhook::{self, Event};
+//! use aeterna_forge::{Address, ClientOptions, ForgeError, Kind, Page};
+//!
+//! async fn first_page(address: &Address) -> Result<Page, ForgeError> {
+//!     let forge = aeterna_forge::open(address, ClientOptions::default())?;
+//!     forge.page(None).await
+//! }
+//!
+//! let address = Address::new(Kind::Github, "https://github.com/acme", false)?;
+//! assert_eq!(address.owner.as_deref(), Some("acme"));
+//!
+//! let body = br#"{"repository": {"id": 42}}"#;
+//! let message = webhook::read(address.kind, "push", body).ok_or("invalid message")?;
+//! assert_eq!(message.event, Event::Pushed);
+//! assert_eq!(message.repository.as_deref(), Some("42"));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod accounts;
 mod address;

@@ -6,6 +6,73 @@
 //! Layers, lowest first: [`document`] (what goes in), `segment` (immutable files of content and
 //! trigram lists), `shard` (segments under one manifest, replaced atomically), `search`
 //! (candidates, verification, ranking, pages).
+//!
+//! # Main types
+//!
+//! - A [`ShardSet`] is an index in a folder. Each repository is in one of its [`Shard`]s.
+//! - [`Shard::apply`] takes a [`RepositoryUpdate`], reads the contents that the shard lacks, and makes all changes
+//!   visible at once. [`Shard::maintain`] does the work that can wait, such as merging segments.
+//! - A [`SearchRequest`](search::SearchRequest) has a query and the repositories that its caller may see.
+//!
+//! # How a search runs
+//!
+//! [`query`] parses the text, and [`plan`] turns its patterns into trigrams. In a [`Snapshot`] of each shard, the
+//! trigrams select candidates, whose contents are then checked and ranked. [`ShardSet::search`] returns a whole page;
+//! [`ShardSet::start`] returns results as the caller asks for them.
+//!
+//! # Example
+//!
+//! ```
+//! use aeterna_index::search::{SearchRequest, Visible};
+//! use aeterna_index::{
+//!     ContentId, ContentReader, ContentSource, FileEntry, FileKind, NoProgress, PathAttributes,
+//!     ReadError, RepositoryInfo, RepositoryUpdate, RevisionChange, ShardOptions, ShardSet,
+//! };
+//!
+//! struct OneText;
+//!
+//! impl ContentSource for OneText {
+//!     fn reader(&self) -> Result<Box<dyn ContentReader + '_>, ReadError> {
+//!         Ok(Box::new(Self))
+//!     }
+//! }
+//!
+//! impl ContentReader for OneText {
+//!     fn read(&mut self, _: &ContentId, _: u64, into: &mut Vec<u8>) -> Result<(), ReadError> {
+//!         *into = b"let needle = 1;\n".to_vec();
+//!         Ok(())
+//!     }
+//! }
+//!
+//! let folder = tempfile::tempdir()?;
+//! let index = ShardSet::open(folder.path(), 1, ShardOptions::default())?;
+//! let id = index.new_id("default", "acme/tools");
+//! let repository = RepositoryInfo {
+//!     id,
+//!     tenant: "default".to_owned(),
+//!     name: "acme/tools".to_owned(),
+//!     default_branch: Some("main".to_owned()),
+//!     fork: false,
+//!     archived: false,
+//!     public: true,
+//!     license: None,
+//!     part: None,
+//! };
+//! let file = FileEntry {
+//!     path: b"src/main.rs".to_vec(),
+//!     content: ContentId::from_bytes(&[1; 20]).ok_or("an id has 20 or 32 bytes")?,
+//!     kind: FileKind::File,
+//!     attributes: PathAttributes::default(),
+//! };
+//! let (name, commit) = ("main".to_owned(), "a".repeat(40));
+//! let revisions = vec![RevisionChange::Replace { name, commit, files: vec![file] }];
+//! let update = RepositoryUpdate { repository, revisions };
+//! index.shard_of(id)?.apply(&update, &OneText, &NoProgress)?;
+//!
+//! let found = index.search(&SearchRequest::new("needle", Visible::All))?;
+//! assert_eq!(found.results[0].path, b"src/main.rs");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 #![warn(missing_docs)]
 

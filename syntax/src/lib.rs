@@ -8,6 +8,26 @@
 //! 3. `grammars` has one file for each language with a tree-sitter grammar.
 //! 4. [`Extractor`] finds the definitions of a file, and [`highlight`] its colours.
 //! 5. [`navigation`] finds the definition that a name means, and its references.
+//!
+//! A file first goes to [`languages::detect()`]. With its [`Language`](languages::Language), an [`Extractor`] returns
+//! the file's [`Symbol`]s, within [`Limits`] on size and work. A [`Resolver`](navigation::Resolver) follows a name
+//! across files, which it gets from the caller's [`Files`](navigation::Files). Contents are bytes and need not be
+//! UTF-8.
+//!
+//! # Example
+//!
+//! ```
+//! use aeterna_syntax::{Extractor, Limits, languages};
+//!
+//! let content = b"def greet():\n    pass\n";
+//! let language = languages::detect(b"hello.py", content).ok_or("unknown language")?;
+//! assert_eq!(language.name(), "Python");
+//!
+//! let symbols = Extractor::new().extract(language, content, &Limits::default())?;
+//! let name = &symbols[0].name;
+//! assert_eq!(&content[name.start as usize..name.end as usize], b"greet");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod extractor;
 mod grammar;
