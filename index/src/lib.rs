@@ -76,6 +76,7 @@
 
 #![warn(missing_docs)]
 
+mod allocator;
 mod attributes;
 mod bits;
 mod commit;
@@ -111,6 +112,7 @@ pub mod symbols {
     pub use aeterna_syntax::{Extractor, Limits, Symbol, SymbolError, SymbolKind};
 }
 
+pub use allocator::{configure_allocator, release_memory};
 pub use commit::{CommitKey, FileDiff, FileStatus, NewCommit};
 pub use document::{
     ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts, OmitReason, Part,
@@ -118,7 +120,7 @@ pub use document::{
     RevisionName,
 };
 pub use error::IndexError;
-pub use options::{NoProgress, ProgressSink, ShardOptions, release_memory, yield_to_searches};
+pub use options::{NoProgress, ProgressSink, ShardOptions, yield_to_searches};
 pub use shard::{
     Applied, Changed, CommitNode, CommitUpdate, Coverage, Damage, Exported, ExportedFile, History,
     HistoryCut, HistoryGaps, HistoryUpdate, LastChange, MANIFEST_FILE, Maintenance, OmittedChange,

@@ -1,7 +1,4 @@
-//! Limits and options of indexing, and control of its memory and priority.
-
-/// After indexing this many bytes of content, the allocator may hold enough freed memory to be worth releasing.
-const MUCH_CONTENT: u64 = 16 << 20;
+//! Limits and options of indexing, and control of its priority.
 
 /// Options of a shard. The defaults suit machines of any size.
 #[derive(Clone, Debug)]
@@ -75,20 +72,4 @@ pub fn yield_to_searches(nice: i32) {
     }
     #[cfg(not(target_os = "linux"))]
     let _ = nice;
-}
-
-pub(crate) fn release_memory_of(content: u64) {
-    if content >= MUCH_CONTENT {
-        release_memory();
-    }
-}
-
-/// Returns freed memory to the system. The C library keeps memory that many threads freed, so a server would otherwise
-/// hold the peak of its largest repository or answer forever.
-pub fn release_memory() {
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    // SAFETY: a plain call of the C library, safe from any thread.
-    unsafe {
-        libc::malloc_trim(0);
-    }
 }

@@ -7,7 +7,6 @@ mod console;
 
 mod access;
 mod alerts;
-mod allocator;
 mod api;
 mod cache;
 mod certificates;
@@ -33,7 +32,7 @@ mod telemetry;
 mod web;
 
 fn main() -> std::process::ExitCode {
-    allocator::configure();
+    aeterna_index::configure_allocator();
     if cli::completion::answer() {
         return std::process::ExitCode::SUCCESS;
     }

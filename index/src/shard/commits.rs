@@ -20,12 +20,13 @@ use super::sharing::Sharing;
 use super::snapshot::Loaded;
 use super::{Maintenance, Shard, Snapshot, now_ms};
 use crate::IndexError;
+use crate::allocator::release_memory_of;
 use crate::commit::{CommitKey, NewCommit, file_path};
 use crate::document::{
     ContentId, ContentReader, ContentSource, FileEntry, FileKind, ForgeTexts, OmitReason,
     PathAttributes, ReadError, RepositoryId, RepositoryInfo, RevisionName,
 };
-use crate::options::{NoProgress, ShardOptions, release_memory_of};
+use crate::options::{NoProgress, ShardOptions};
 use crate::segment::Segment;
 use crate::segment::build::{Builder, Built, NewDocument};
 use crate::segment::source::Source;

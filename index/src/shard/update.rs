@@ -11,10 +11,11 @@ use super::live::Live;
 use super::manifest::{Manifest, RepositoryState, RevisionState};
 use super::{Shard, now_ms};
 use crate::IndexError;
+use crate::allocator::release_memory_of;
 use crate::document::{
     ContentSource, ForgeTexts, RepositoryId, RepositoryInfo, RepositoryUpdate, RevisionChange,
 };
-use crate::options::{ProgressSink, release_memory_of};
+use crate::options::ProgressSink;
 use crate::segment::build::{Builder, Built, NewDocument};
 use crate::segment::source::Source;
 use crate::segment::tables::Layout;
