@@ -1,5 +1,7 @@
 //! Tracks the validity of the certificates that this process presents, for metrics and warnings.
 
+pub mod reload;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

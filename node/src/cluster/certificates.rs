@@ -15,7 +15,6 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::{CryptoProvider, aws_lc_rs};
-use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
@@ -24,10 +23,9 @@ use tokio_rustls::server::TlsStream;
 use tonic::transport::server::TcpIncoming;
 
 use super::start::{self, StartError};
-use crate::certificates::{self, Purpose};
+use crate::certificates::{self, Purpose, reload};
 use crate::config::Config;
 
-const CHECK_EVERY: Duration = Duration::from_secs(2);
 const HANDSHAKE: Duration = Duration::from_secs(5);
 const HANDSHAKES: usize = 256;
 /// Pause after a failed accept, such as for a lack of file descriptors.
@@ -114,24 +112,11 @@ impl NodeCertificates {
 
 /// Reloads changed files until the node has ended.
 pub async fn follow(certificates: Weak<NodeCertificates>, peers: Weak<Peers>, config: Config) {
-    let mut last_error = String::new();
-    loop {
-        sleep(CHECK_EVERY).await;
-        let (Some(certificates), Some(peers)) = (certificates.upgrade(), peers.upgrade()) else {
-            return;
-        };
-        match certificates.refresh(start::tls(&config), &peers) {
-            Ok(()) => last_error.clear(),
-            Err(error) if error != last_error => {
-                tracing::error!(
-                    error,
-                    "cannot use the new certificate for calls between nodes; the old one stays in use"
-                );
-                last_error = error;
-            }
-            Err(_) => {}
-        }
-    }
+    let refresh = || {
+        let (certificates, peers) = (certificates.upgrade()?, peers.upgrade()?);
+        Some(certificates.refresh(start::tls(&config), &peers))
+    };
+    reload::poll("cannot use the new certificate for calls between nodes", refresh).await;
 }
 
 struct Parsed {
@@ -145,14 +130,12 @@ impl Parsed {
     fn of(tls: &PeerTls) -> Result<Self, String> {
         let provider = Arc::new(aws_lc_rs::default_provider());
         let certificates = |pem: &[u8], setting: &str| {
-            let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-            let found = found.ok().filter(|found| !found.is_empty());
+            let found = reload::parse_certificates(pem);
             found.ok_or_else(|| format!("`{setting}` has no valid PEM certificate"))
         };
         let chain = certificates(&tls.certificate, "cluster.tls_certificate")?;
-        // The parser's message may quote the key, so it is omitted.
-        let key = PrivateKeyDer::from_pem_slice(&tls.key)
-            .map_err(|_| "`cluster.tls_key` has no valid PEM private key".to_owned())?;
+        let key = reload::parse_key(&tls.key)
+            .ok_or_else(|| "`cluster.tls_key` has no valid PEM private key".to_owned())?;
         let mut roots = RootCertStore::empty();
         for authority in certificates(&tls.authorities, "cluster.tls_ca")? {
             roots.add(authority).map_err(|error| format!("`cluster.tls_ca`: {error}"))?;

@@ -4,23 +4,20 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use parking_lot::RwLock;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::{CryptoProvider, aws_lc_rs};
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::{ClientHello, ResolvesServerCert};
 use tokio_rustls::rustls::sign::CertifiedKey;
 use tokio_rustls::rustls::{self, ServerConfig};
 use tokio_rustls::server::TlsStream;
 
-use crate::certificates::{self, Purpose};
+use crate::certificates::{self, Purpose, reload};
 use crate::config::Config;
 
-const RELOAD_POLL_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_FILE_BYTES: u64 = 1 << 20;
 /// Protocols by ALPN, the preferred one first.
 const PROTOCOLS: &[&[u8]] = &[b"h2", b"http/1.1"];
@@ -34,7 +31,6 @@ pub enum TlsError {
     File { path: PathBuf, source: io::Error },
     #[error("{0} has no valid PEM certificate")]
     NoCertificate(PathBuf),
-    /// The parser's error is left out, as it may quote the key.
     #[error("{0} has no valid PEM private key; a key with a passphrase is not supported")]
     NoKey(PathBuf),
     #[error("cannot use {certificate} with {key}: {source}")]
@@ -93,23 +89,11 @@ impl Tls {
     /// Reloads the files whenever they change. Keeps the old certificate if they are unusable.
     pub async fn follow(self: Arc<Self>) {
         let mut loaded = self.first;
-        let mut last_error = String::new();
-        loop {
-            tokio::time::sleep(RELOAD_POLL_INTERVAL).await;
-            match self.refresh(loaded) {
-                Ok(now) => {
-                    loaded = now;
-                    last_error.clear();
-                }
-                Err(error) => {
-                    let error = error.to_string();
-                    if error != last_error {
-                        tracing::error!(%error, "cannot load the new certificate; the old one stays in use");
-                        last_error = error;
-                    }
-                }
-            }
-        }
+        let refresh = || {
+            let refreshed = self.refresh(loaded).map(|now| loaded = now);
+            Some(refreshed.map_err(|error| error.to_string()))
+        };
+        reload::poll("cannot load the new certificate", refresh).await;
     }
 
     /// Reloads the files if they have changed, and returns their current state.
@@ -153,12 +137,10 @@ impl Files {
     }
 
     fn load(&self, provider: &CryptoProvider) -> Result<CertifiedKey, TlsError> {
-        let pem = read(&self.certificate)?;
-        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
-        let chain = chain.ok().filter(|chain| !chain.is_empty());
-        let chain = chain.ok_or_else(|| TlsError::NoCertificate(self.certificate.clone()))?;
-        let key = PrivateKeyDer::from_pem_slice(&read(&self.key)?)
-            .map_err(|_| TlsError::NoKey(self.key.clone()))?;
+        let chain = reload::parse_certificates(&read(&self.certificate)?)
+            .ok_or_else(|| TlsError::NoCertificate(self.certificate.clone()))?;
+        let key = reload::parse_key(&read(&self.key)?)
+            .ok_or_else(|| TlsError::NoKey(self.key.clone()))?;
         CertifiedKey::from_der(chain, key, provider).map_err(|source| self.unusable(source))
     }
 
