@@ -41,7 +41,8 @@ pub async fn with_uses(
         }
         let before = answer.size();
         let (results, uses) = find(api, (name, filter, 0), &mut answer).await?;
-        let added = write(api, results, &View::AddedUses(uses), answer, None).await?;
+        let view = View::Uses { uses, is_appended: true };
+        let added = write(api, results, &view, answer, None).await?;
         answer = added.answer;
         if added.rest.is_some() {
             break;

@@ -32,16 +32,19 @@ const MAX_FILES_FOR_SCOPES: usize = 10;
 
 #[derive(Debug)]
 pub enum View {
-    /// Matching lines.
-    Matches(Context),
-    /// Like `Matches`, and also collects the enclosing definitions in [`Listing::owners`].
-    MatchesAndOwners(Context),
+    /// Matching lines. `with_owners` also collects the enclosing definitions in [`Listing::owners`].
+    Matches {
+        context: Context,
+        with_owners: bool,
+    },
     /// The whole definition around each matching line.
     Enclosing(Context),
-    /// Lines that use a name.
-    Uses(Uses),
-    /// Lines that use a name, appended to other results. No cursor can continue them, so no file is shortened.
-    AddedUses(Uses),
+    /// Lines that use a name. If they are appended to other results, no cursor can continue them, so no file is
+    /// shortened.
+    Uses {
+        uses: Uses,
+        is_appended: bool,
+    },
     /// The first line of each selected definition.
     Signatures(Names),
     /// The whole body of each selected definition.
@@ -61,9 +64,7 @@ impl View {
         match self {
             // A passage is shown whole, including lines that have no word of the question.
             _ if section == Section::Related => Some(rows::matches(result, u64::MAX)),
-            Self::Matches(context) | Self::MatchesAndOwners(context) => {
-                Some(rows::matches(result, *context))
-            }
+            Self::Matches { context, .. } => Some(rows::matches(result, *context)),
             Self::Enclosing(context) => {
                 let matches = rows::matches(result, *context);
                 let Some(source) = sources.read(api, result, answer).await else {
@@ -74,7 +75,7 @@ impl View {
                 rows.extend(matches.rows.into_iter().filter(|row| row.line.is_none()));
                 Some(Group { title: matches.title, rows })
             }
-            Self::Uses(uses) | Self::AddedUses(uses) => uses.group(result, context),
+            Self::Uses { uses, .. } => uses.group(result, context),
             Self::Signatures(names) => names.signatures(result, context),
             Self::Definitions(names) => {
                 let signatures = names.signatures(result, context)?;
@@ -92,11 +93,12 @@ impl View {
     /// Returns the number of matching lines that are shown of a file. `files` is the number of results, if known.
     fn cap(&self, section: Section, files: Option<usize>) -> Option<usize> {
         match (self, section, files) {
-            (Self::Definitions(_) | Self::Enclosing(_) | Self::AddedUses(_) | Self::Paths, ..)
+            (Self::Definitions(_) | Self::Enclosing(_) | Self::Paths, ..)
+            | (Self::Uses { is_appended: true, .. }, ..)
             | (_, Section::Related, _)
             | (_, _, Some(1)) => None,
             (_, Section::Generated, _) => Some(GENERATED_MATCHES),
-            (Self::Uses(_), ..) | (_, _, Some(..=FEW_FILES)) => Some(MANY_MATCHES),
+            (Self::Uses { .. }, ..) | (_, _, Some(..=FEW_FILES)) => Some(MANY_MATCHES),
             _ => Some(FEW_MATCHES),
         }
     }
@@ -104,11 +106,11 @@ impl View {
     fn names_scopes(&self, section: Section, position: usize, files: Option<usize>) -> bool {
         match self {
             _ if section == Section::Generated => false,
-            Self::Matches(_) => {
+            Self::Matches { with_owners: false, .. } => {
                 position < FILES_WITH_SCOPES
                     && files.is_some_and(|files| files <= MAX_FILES_FOR_SCOPES)
             }
-            Self::Uses(_) | Self::AddedUses(_) | Self::MatchesAndOwners(_) => true,
+            Self::Uses { .. } | Self::Matches { with_owners: true, .. } => true,
             Self::Signatures(_) | Self::Definitions(_) | Self::Enclosing(_) | Self::Paths => false,
         }
     }
@@ -122,7 +124,7 @@ pub struct Listing {
     pub query: String,
     /// How much was shown, and the cursor for the rest, if the answer is full.
     pub rest: Option<(String, Cursor)>,
-    /// The definitions that the matching lines belong to, for [`View::MatchesAndOwners`].
+    /// The definitions that the matching lines belong to, if [`View::Matches`] asks for them.
     pub owners: Vec<String>,
 }
 
@@ -199,7 +201,7 @@ pub async fn write(
             for row in &mut rows {
                 row.scope = row.line.and_then(|line| source.scope(line, &shown));
             }
-            if matches!(view, View::MatchesAndOwners(_)) && section == Section::Main {
+            if matches!(view, View::Matches { with_owners: true, .. }) && section == Section::Main {
                 let matches = result.chunks.iter().flat_map(|chunk| &chunk.ranges);
                 let found = matches.filter_map(|range| source.owner(range.start.line));
                 owners.extend(found.map(|index| source.definitions[index].name.clone()));

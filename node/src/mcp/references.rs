@@ -45,7 +45,7 @@ pub async fn references(
     from: Option<Cursor>,
 ) -> Result<String, Failure> {
     let (results, uses) = find(api, lookup, &mut answer).await?;
-    Ok(write(api, results, &View::Uses(uses), answer, from).await?.text())
+    Ok(write(api, results, &View::Uses { uses, is_appended: false }, answer, from).await?.text())
 }
 
 /// Searches for a name, and returns the filter that selects its uses among the results.

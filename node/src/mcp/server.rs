@@ -64,12 +64,14 @@ impl<A: Api> Tools<A> {
                 let context = Context { before: arguments.before(), after: arguments.context() };
                 let view = match arguments.then() {
                     Some(Task::Definitions) => View::Enclosing(context),
-                    Some(Task::References) => View::MatchesAndOwners(context),
-                    _ => View::Matches(context),
+                    then => View::Matches {
+                        context,
+                        with_owners: matches!(then, Some(Task::References)),
+                    },
                 };
                 let listing = search(api, (text("query"), context), &view, answer, from).await?;
                 match view {
-                    View::MatchesAndOwners(_) => {
+                    View::Matches { with_owners: true, .. } => {
                         let filter = file_qualifiers(&listing.query);
                         with_owners_uses(api, listing, &filter).await
                     }
@@ -108,8 +110,8 @@ impl<A: Api> Tools<A> {
             if arguments.text("revision").is_some() {
                 return Err(Failure("`revision` needs a `path`".to_owned()));
             }
-            return list(&self.api, "type:repo", View::Matches(Context::default()), answer, from)
-                .await;
+            let view = View::Matches { context: Context::default(), with_owners: false };
+            return list(&self.api, "type:repo", view, answer, from).await;
         };
         let location = files::location(path, arguments.text("revision"));
         match files::glob(&location) {
