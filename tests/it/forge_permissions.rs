@@ -1,6 +1,9 @@
 //! Tests of private repositories whose permissions come from a forge, and of repositories that are deleted and
 //! recreated.
 
+mod adding;
+mod widening;
+
 use serde_json::{Value, json};
 
 use crate::access::{ADMINISTRATOR, Guarded, signed};

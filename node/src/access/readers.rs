@@ -4,10 +4,18 @@ use std::sync::Arc;
 
 use aeterna_access::{Caller, SignIn};
 use aeterna_index::RepositoryId;
+use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::{Catalog, CatalogError, Readers, ReadersVersion};
 use parking_lot::RwLock;
+use tokio::sync::Mutex;
 
-pub struct ForgeReaders(RwLock<VersionedReaders>);
+use super::Access;
+
+pub struct ForgeReaders {
+    loaded: RwLock<VersionedReaders>,
+    /// Held during a reload, so that older permissions never replace newer ones.
+    loading: Mutex<()>,
+}
 
 struct VersionedReaders {
     version: Option<ReadersVersion>,
@@ -17,19 +25,22 @@ struct VersionedReaders {
 
 impl ForgeReaders {
     pub async fn load(catalog: &Catalog) -> Result<Self, CatalogError> {
-        let loaded = Self(RwLock::new(VersionedReaders { version: None, now: None }));
+        let loaded = Self {
+            loaded: RwLock::new(VersionedReaders { version: None, now: None }),
+            loading: Mutex::new(()),
+        };
         loaded.refresh(catalog).await?;
         Ok(loaded)
     }
 
     pub fn now(&self) -> Option<Arc<Readers>> {
-        self.0.read().now.clone()
+        self.loaded.read().now.clone()
     }
 
     /// Returns whether a repository may be hidden because of outdated permissions: it has no
     /// readers, and the permissions of some forge have expired.
     pub fn is_outdated(&self, id: RepositoryId) -> bool {
-        let known = self.0.read();
+        let known = self.loaded.read();
         let Some(readers) = &known.now else { return false };
         let has_none = |id: &RepositoryId| readers.of.get(id).is_some_and(|names| names.is_empty());
         known.version.is_some_and(|version| version.outdated > 0)
@@ -40,10 +51,30 @@ impl ForgeReaders {
     /// remain.
     pub async fn refresh(&self, catalog: &Catalog) -> Result<(), CatalogError> {
         let version = catalog.readers_version().await?;
-        let before = self.0.read().version;
-        if before == version {
+        self.reload_unless(catalog, || self.loaded.read().version == version).await
+    }
+
+    /// Returns whether none of these repositories is hidden only because it is newer than the loaded permissions.
+    fn covers(&self, ids: &[RepositoryId]) -> bool {
+        let readers = self.now().filter(|readers| readers.by_forge);
+        readers.is_none_or(|readers| ids.iter().all(|id| readers.known.contains(id)))
+    }
+
+    async fn reload_unless(
+        &self,
+        catalog: &Catalog,
+        is_current: impl Fn() -> bool,
+    ) -> Result<(), CatalogError> {
+        if is_current() {
             return Ok(());
         }
+        let _loading = self.loading.lock().await;
+        // Concurrent callers share one reload.
+        if is_current() {
+            return Ok(());
+        }
+        let version = catalog.readers_version().await?;
+        let before = self.loaded.read().version;
         let outdated = |version: Option<ReadersVersion>| version.map_or(0, |one| one.outdated);
         if outdated(version) > outdated(before) {
             tracing::warn!(
@@ -56,8 +87,24 @@ impl ForgeReaders {
             Some(_) => Some(Arc::new(catalog.readers().await?)),
             None => None,
         };
-        *self.0.write() = VersionedReaders { version, now };
+        *self.loaded.write() = VersionedReaders { version, now };
         Ok(())
+    }
+}
+
+impl Access {
+    /// Applies changes of the forges' permissions on this node now, instead of with the next regular reload.
+    pub async fn refresh_readers(&self) -> Result<(), ManagerError> {
+        let Some(control) = &self.control else { return Ok(()) };
+        Ok(control.readers.refresh(self.manager.catalog()).await?)
+    }
+
+    /// Loads the forges' permissions for repositories that were just read from the catalog, which are hidden until then.
+    /// Makes no query unless one of them is new to this node.
+    pub async fn load_readers_of(&self, ids: &[RepositoryId]) -> Result<(), ManagerError> {
+        let Some(control) = &self.control else { return Ok(()) };
+        let readers = &control.readers;
+        Ok(readers.reload_unless(self.manager.catalog(), || readers.covers(ids)).await?)
     }
 }
 

@@ -25,6 +25,7 @@ pub struct ConnectRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub permissions: Option<Permissions>,
     /// With `policies`: confirms that private repositories become visible to everyone whom the policies allow.
+    /// Lifting a forge's permissions needs the action `ChangePolicies`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub show_private: bool,
 }
@@ -161,7 +162,7 @@ pub struct Connection {
     /// A warning about who can find the private repositories; only if no source of permissions was chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notice: Option<String>,
-    /// When the forge's repositories were last listed in full; null before the first time.
+    /// When the last complete listing of the forge's repositories began; null before the first time.
     pub listed_at: Option<String>,
     /// When the forge's repositories are listed next.
     pub next_look_at: String,

@@ -64,7 +64,7 @@ pub struct AddForgeArgs {
     #[arg(long, value_name = "MIB")]
     pub max_size: Option<u64>,
     /// Who may find its repositories: everyone whom the policies allow, or only those who may also read them on the
-    /// forge. Default: policies.
+    /// forge. Default: policies. Changing from forge to policies needs an administrator.
     #[arg(long, value_parser = ["policies", "forge"])]
     pub permissions: Option<String>,
     /// Wait until all repositories are added.

@@ -1,5 +1,7 @@
 //! Connects and disconnects forges: detects their kind, and installs webhooks.
 
+use std::collections::BTreeSet;
+
 use aeterna_access::Caller;
 use aeterna_forge::{Address, AddressError, Forge, Kind, ListedRepository};
 use aeterna_repo::ManagerError;
@@ -9,6 +11,7 @@ use url::Url;
 use uuid::Uuid;
 
 use super::scan::ScanError;
+use super::widening::{Requester, WIDEN, Widening};
 use super::{Filter, Forges, caller_of, filter_of};
 use crate::api::connections::{ConnectRequest, ConnectionFilter, Permissions};
 
@@ -28,6 +31,12 @@ pub enum ConnectError {
          `aeterna connect {0} --exclude '*'`"
     )]
     Shown(String),
+    #[error(
+        "you may not do this: {}, which needs the action {}; ask an administrator",
+        .0.effect(),
+        WIDEN.name()
+    )]
+    Widens(Widening),
     #[error(transparent)]
     Manager(#[from] ManagerError),
 }
@@ -55,9 +64,10 @@ impl Forges {
     /// in the request.
     pub async fn connect(
         &self,
-        caller: &Caller,
+        by: Requester<'_>,
         request: &ConnectRequest,
     ) -> Result<ConnectOutcome, ConnectError> {
+        let caller = by.caller;
         if let Err(glob) = Filter::new(&request.filter.of(ConnectionFilter::default())) {
             return Err(invalid_parameter("filter", format!("{glob:?} is not a valid glob")));
         }
@@ -80,14 +90,30 @@ impl Forges {
         let new = NewConnection {
             tenant: caller.tenant.clone(),
             kind: address.kind.to_string(),
-            url: before.map_or(url, |before| before.url),
+            url: before.as_ref().map_or(url, |before| before.url.clone()),
             server_path: address.server.path().to_owned(),
             filter: text_of(&filter),
             by_forge,
             created_by: caller.principal.clone(),
         };
-        let (mut connection, is_new) = catalog.connect(&new).await.map_err(ManagerError::from)?;
+        // A list reports no permissions, and no repository as public.
+        if address.kind != Kind::List {
+            let names = catalog.restricted_by_other_api(&new).await.map_err(ManagerError::from)?;
+            if !names.is_empty() {
+                self.authorize(by, Widening::Transfer, &new.url, &names).await?;
+            }
+        }
+        let mut lifts = false;
         if request.permissions == Some(Permissions::Policies) && request.show_private {
+            let names = catalog.restricted_below(&new, before.as_ref().map(|one| one.id)).await;
+            let names = names.map_err(ManagerError::from)?;
+            lifts = !names.is_empty() || before.is_some_and(|one| one.by_forge);
+            if lifts {
+                self.authorize(by, Widening::Lift, &new.url, &names).await?;
+            }
+        }
+        let (mut connection, is_new) = catalog.connect(&new).await.map_err(ManagerError::from)?;
+        if lifts {
             catalog.decide_by_policies(&connection).await.map_err(ManagerError::from)?;
             connection.by_forge = false;
         }
@@ -98,7 +124,11 @@ impl Forges {
 
     /// Removes a connection and keeps its repositories. Fails if the forge's permissions protect
     /// these repositories.
-    pub async fn disconnect(&self, connection: &Connection) -> Result<(), ConnectError> {
+    pub async fn disconnect(
+        &self,
+        by: Requester<'_>,
+        connection: &Connection,
+    ) -> Result<(), ConnectError> {
         let catalog = self.manager.catalog();
         if connection.by_forge {
             // This includes repositories whose removal is pending.
@@ -106,6 +136,7 @@ impl Forges {
             if known.values().any(|one| one.repository.is_some()) {
                 return Err(ConnectError::Shown(connection.url.clone()));
             }
+            self.authorize(by, Widening::Disconnect, &connection.url, &BTreeSet::new()).await?;
         }
         if let Some(url) = self.webhook_url(connection) {
             let forge = self.open_connection(connection).await;
@@ -137,9 +168,10 @@ impl Forges {
                 let caller =
                     Caller { principal: CONFIGURATION.to_owned(), ..caller_of(&one.tenant) };
                 let request = one.request();
+                let by = Requester { caller: &caller, may_widen: true };
                 let connected = match self.is_connected(&caller, &request).await {
                     Ok(true) => continue,
-                    Ok(false) => self.connect(&caller, &request).await.map(drop),
+                    Ok(false) => self.connect(by, &request).await.map(drop),
                     Err(error) => Err(error.into()),
                 };
                 if let Err(error) = connected {

@@ -76,7 +76,7 @@ impl Forges {
             (Some(id), true) if !pending.is_added => {
                 Some(self.add(&operations, pending, id).await?)
             }
-            (Some(id), true) => match operations.describe(id, facts(pending)).await {
+            (Some(id), true) => match self.describe(&operations, pending, id).await {
                 // Someone has removed the repository manually. It is added again only when the
                 // forge reports a change to the repository.
                 Err(ManagerError::NotFound { .. }) => None,
@@ -173,11 +173,25 @@ impl Forges {
         // After a crash between adding the repository and recording its id, the repository already exists under `id`.
         let is_new = added.created || added.repository.id == id;
         let id = added.repository.id;
-        operations.describe(id, facts(pending)).await?;
+        self.describe(operations, pending, id).await?;
         if !is_new {
             self.sync(id).await?;
         }
         Ok((id, is_new || self.manager.catalog().is_of_forge(id).await?))
+    }
+
+    /// Applies the forge's description, unless another forge restricts the repository. A new URL would take its indexed
+    /// contents out of the restriction.
+    async fn describe(
+        &self,
+        operations: &Operations<'_>,
+        pending: &PendingRepository,
+        id: RepositoryId,
+    ) -> Result<(), ManagerError> {
+        match self.manager.catalog().is_restricted_by_other_forge(id, pending.connection).await? {
+            true => operations.get(id).await.map(drop),
+            false => operations.describe(id, facts(pending)).await,
+        }
     }
 
     async fn remove(

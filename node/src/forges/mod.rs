@@ -13,9 +13,10 @@ mod missing;
 mod names;
 mod scan;
 mod texts;
+mod widening;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aeterna_access::token::Secret;
 use aeterna_access::{Caller, SignIn};
@@ -32,12 +33,16 @@ use uuid::Uuid;
 pub use self::connect::{ConnectError, ConnectOutcome, webhook_path};
 pub use self::filter::Filter;
 pub use self::issues::Issues;
+pub use self::widening::{Requester, WIDEN};
 use crate::api::connections::ConnectionFilter;
 use crate::cluster::Cluster;
 use crate::config::{Config, ConfiguredConnection};
 
 /// Time limit for querying a forge about one repository.
 const SCAN_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the addition of a repository waits for the poll that finds out whether it is private.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(15);
+const LISTING_PAUSE: Duration = Duration::from_millis(100);
 
 pub struct Forges {
     manager: Arc<RepoManager>,
@@ -163,6 +168,21 @@ impl Forges {
     ) -> Result<(), ManagerError> {
         self.manager.catalog().request_poll(connection, has_new_members).await?;
         self.asked.notify_one();
+        Ok(())
+    }
+
+    /// Waits for the poll that a new repository is hidden until, if there is one, for at most [`LISTING_TIMEOUT`].
+    pub async fn wait_until_listed(&self, id: RepositoryId) -> Result<(), ManagerError> {
+        let (catalog, started) = (self.manager.catalog(), Instant::now());
+        let mut pause = LISTING_PAUSE;
+        while catalog.request_polls_for_unlisted().await?.contains(&id) {
+            self.asked.notify_one();
+            let left = LISTING_TIMEOUT.saturating_sub(started.elapsed());
+            if left.is_zero() || !self.wait_unless_stopped(pause.min(left), &Notify::new()).await {
+                break;
+            }
+            pause *= 2;
+        }
         Ok(())
     }
 

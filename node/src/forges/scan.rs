@@ -158,6 +158,7 @@ impl Forges {
         {
             tracing::warn!(%error, "cannot store how long a forge's permissions stay valid");
         }
+        let started = OffsetDateTime::now_utc();
         let outcome = match self.scan(connection).await {
             Ok(()) => self.follow_accounts(connection).await.map_err(ScanError::from),
             failed => failed,
@@ -173,7 +174,8 @@ impl Forges {
         }
         let failure = error_parts.as_ref().map(|(code, error)| (*code, error.as_str()));
         let catalog = self.manager.catalog();
-        if let Err(error) = catalog.record_poll(connection.id, failure, after(next)).await {
+        let recorded = catalog.record_poll_since(connection.id, started, failure, after(next));
+        if let Err(error) = recorded.await {
             tracing::warn!(%error, "cannot store the result of a forge's scan");
         }
     }

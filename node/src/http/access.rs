@@ -199,6 +199,7 @@ impl Authorized {
     /// that the caller may not find is reported as missing.
     pub async fn repository(&self, state: &AppState, what: &str) -> Result<Repository, Problem> {
         let repository = state.manager.for_caller(&self.caller).resolve(what).await?;
+        state.access.load_readers_of(&[repository.id]).await?;
         let action = self.action.ok_or_else(Problem::internal)?;
         let resource = resource_of(&repository);
         if !state.access.allows(&self.caller, Action::SearchRepository, &resource) {

@@ -171,6 +171,7 @@ pub async fn usage(
     let days = days.ok_or_else(|| {
         Problem::parameter("days", format!("`days` must be from 1 to {MAX_DAYS}"))
     })?;
+    state.access.refresh_readers().await?;
     let known = may_find(&state, &caller);
     let known = if finds_everything(&state, &caller) { None } else { Some(&known as _) };
     let repositories = state.manager.for_caller(&caller);

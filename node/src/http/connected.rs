@@ -36,6 +36,7 @@ impl Connected {
         }
         let mut all =
             catalog.connected_statuses(connection.id).await.map_err(ManagerError::from)?;
+        state.access.refresh_readers().await?;
         let restrictions = catalog.restrictions(&connection.tenant).await;
         let restrictions = restrictions.map_err(ManagerError::from)?;
         all.retain(|one| finds(state, caller, connection, (one, &restrictions)));

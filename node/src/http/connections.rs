@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aeterna_access::Caller;
+use aeterna_access::policy::Resource;
 use aeterna_forge::Kind;
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog;
@@ -19,7 +20,11 @@ use super::problem::Problem;
 use super::repos::NoParameters;
 use crate::api::connections::{ConnectRequest, Connection, ConnectionList, Webhook};
 use crate::api::problem::ProblemBody;
-use crate::forges::{ConnectError, ConnectOutcome, webhook_path};
+use crate::forges::{ConnectError, ConnectOutcome, Requester, WIDEN, webhook_path};
+
+fn requester<'a>(state: &AppState, caller: &'a Caller) -> Requester<'a> {
+    Requester { caller, may_widen: state.access.allows(caller, WIDEN, &Resource::Cluster) }
+}
 
 async fn shown(
     state: &AppState,
@@ -65,7 +70,7 @@ pub async fn list(
 }
 
 /// Connects a forge: adds its repositories that pass the filter and keeps them up to date. For a
-/// connected forge, changes the given fields.
+/// connected forge, changes the given fields. Lifting a forge's permissions also needs the action `ChangePolicies`.
 #[utoipa::path(post, path = "/api/v1/connections", tag = "repositories", operation_id = "connect", request_body = ConnectRequest, responses(
     (status = 201, body = Connection),
     (status = 200, description = "The existing connection was changed", body = Connection),
@@ -80,7 +85,8 @@ pub async fn add(
     JsonBody(body): JsonBody<ConnectRequest>,
 ) -> Result<(StatusCode, Json<Connection>), Problem> {
     let ConnectOutcome { connection, is_new, listed } =
-        state.forges.connect(&caller, &body).await?;
+        state.forges.connect(requester(&state, &caller), &body).await?;
+    state.access.refresh_readers().await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     let counts = Connected::read(&state, &caller, &connection).await?.counts();
     let has_private = counts.private > 0 || finds_private(&state, &caller, &listed);
@@ -107,6 +113,7 @@ impl From<ConnectError> for Problem {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, "forge-not-connected", detail)
             }
             ConnectError::Shown(_) => Self::new(StatusCode::CONFLICT, "forge-decides", detail),
+            ConnectError::Widens(_) => Self::new(StatusCode::FORBIDDEN, "not-permitted", detail),
             ConnectError::Manager(error) => error.into(),
         }
     }
@@ -152,10 +159,12 @@ pub async fn sync(
     Ok(StatusCode::ACCEPTED)
 }
 
-/// Removes a connection. Its repositories stay, and no longer follow the forge.
+/// Removes a connection. Its repositories stay, and no longer follow the forge. A connection with the
+/// forge's permissions also needs the action `ChangePolicies`.
 #[utoipa::path(delete, path = "/api/v1/connections/{id}", tag = "repositories", operation_id = "disconnect",
     params(("id" = String, Path, description = "Id of the connection")), responses(
     (status = 204, description = "The connection was removed"),
+    (status = 403, body = ProblemBody, content_type = "application/problem+json"),
     (status = 404, body = ProblemBody, content_type = "application/problem+json"),
     (status = 409, description = "The connection provides the permissions of repositories that are still on this server", body = ProblemBody, content_type = "application/problem+json"),
 ))]
@@ -166,6 +175,6 @@ pub async fn remove(
     Parameters(NoParameters {}): Parameters<NoParameters>,
 ) -> Result<StatusCode, Problem> {
     let found = find(&state, &caller, &id).await?;
-    state.forges.disconnect(&found).await?;
+    state.forges.disconnect(requester(&state, &caller), &found).await?;
     Ok(StatusCode::NO_CONTENT)
 }

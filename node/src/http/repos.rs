@@ -148,6 +148,8 @@ async fn visible_repositories_in(
         let page = repositories.list_in(filter.clone(), stage).await?;
         let is_last = page.len() < wanted;
         filter.after = page.last().map(|last| last.name.clone());
+        let ids: Vec<RepositoryId> = page.iter().map(|one| one.id).collect();
+        state.access.load_readers_of(&ids).await?;
         found.extend(page.into_iter().filter(may_find(state, caller)));
         if is_last || found.len() >= wanted {
             found.truncate(wanted);
@@ -186,6 +188,16 @@ pub fn may_find(state: &AppState, caller: &Caller) -> impl Fn(&aeterna_repo::Rep
     }
 }
 
+/// Loads the readers of a repository that was just added, so that they find it as soon as the response arrives.
+pub async fn load_readers_of_new(state: &AppState, id: RepositoryId) -> Result<(), Problem> {
+    if state.access.is_on() {
+        state.forges.wait_until_listed(id).await?;
+        state.access.refresh_readers().await?;
+        state.access.load_readers_of(&[id]).await?;
+    }
+    Ok(())
+}
+
 /// Adds a repository and starts to index it. For a known URL, returns the existing repository if
 /// the caller may find it.
 #[utoipa::path(post, path = "/api/v1/repos", tag = "repositories", request_body = AddRequest, responses(
@@ -210,7 +222,12 @@ pub async fn add(
         None => state.manager.index().new_id(&caller.tenant, name.as_ref().unwrap_or(&add.url)),
     };
     let repositories = state.manager.for_caller(&caller);
+    // Another node may just have added the same URL.
+    state.access.refresh_readers().await?;
     let added = repositories.add_among(id, add, may_find(&state, &caller)).await?;
+    if added.created {
+        load_readers_of_new(&state, added.repository.id).await?;
+    }
     if !added.created && name.is_some_and(|name| name != added.repository.name) {
         let aeterna_repo::Repository { url, name, .. } = added.repository;
         return Err(ManagerError::OtherName { url, name }.into());

@@ -23,7 +23,9 @@ use super::approvals;
 use super::extract::{JsonBody, Parameters};
 use super::forward::{NewId, forward};
 use super::problem::{ForwardingErrors, Problem};
-use super::repos::{NoParameters, limit_of, may_find, recount_queue_positions};
+use super::repos::{
+    NoParameters, limit_of, load_readers_of_new, may_find, recount_queue_positions,
+};
 use crate::api::problem::ProblemBody;
 use crate::api::requests::{CreateRequest, DecisionRequest, RepositoryRequest, RequestList};
 use crate::cluster::Location;
@@ -94,6 +96,7 @@ async fn answer(
         },
         None => None,
     };
+    state.access.load_readers_of(repository.as_ref().map(|one| one.id).as_slice()).await?;
     let mut repository = repository.filter(may_find(state, caller));
     recount_queue_positions(state, caller, repository.as_mut_slice()).await?;
     let repository = repository.map(Into::into);
@@ -290,9 +293,13 @@ pub async fn approve(
         };
         if let Location::Here = place {
             state.metrics.usage(&by.caller.tenant, "repoAdd");
+            state.access.refresh_readers().await?;
             let may_find = may_find(&state, &by.caller);
             match approvals::add(&state.manager, &by.caller, &request, id, may_find).await {
-                Ok(id) => (request.repository, request.failure) = (Some(id), None),
+                Ok(id) => {
+                    (request.repository, request.failure) = (Some(id), None);
+                    load_readers_of_new(&state, id).await?;
+                }
                 Err(error) if error.is_final() => return Err(not_added(error)),
                 // The approval is stored, and any node can complete it later.
                 Err(error) => {

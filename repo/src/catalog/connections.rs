@@ -333,20 +333,37 @@ impl Catalog {
         failure: Option<(&str, &str)>,
         next: OffsetDateTime,
     ) -> Result<(), CatalogError> {
+        self.record_poll_since(id, OffsetDateTime::now_utc(), failure, next).await
+    }
+
+    /// Like [`Self::record_poll`], for a poll that began at `started`. Its list may lack repositories that are newer.
+    pub async fn record_poll_since(
+        &self,
+        id: Uuid,
+        started: OffsetDateTime,
+        failure: Option<(&str, &str)>,
+        next: OffsetDateTime,
+    ) -> Result<(), CatalogError> {
         let (code, message) =
             failure.map_or((None, None), |(code, message)| (Some(code), Some(shortened(message))));
         let kept = on!(self, pool => sqlx::query(
-            // The stored readers stay valid while the forge's rate limit delays the next poll.
+            // The stored readers stay valid while the forge's rate limit delays the next poll. Repositories that
+            // were added since the previous poll may have been hidden until this one.
             "UPDATE codesearch_connections SET held_until = 0, next_look_at = $2, last_error = $3, last_error_code = $4, \
              attempts = CASE WHEN $4 IS NULL THEN 0 ELSE attempts + 1 END, \
-             readers_at = CASE WHEN $4 = 'forge-limited' AND attempts = 0 THEN $2 ELSE readers_at END, \
-             listed_at = CASE WHEN $4 IS NULL THEN $5 ELSE listed_at END WHERE id = $1",
+             readers_at = CASE WHEN $4 = 'forge-limited' AND attempts = 0 THEN $2 \
+               WHEN $4 IS NULL THEN $5 ELSE readers_at END, \
+             readers_version = readers_version + CASE WHEN $4 IS NULL AND restricts AND EXISTS ( \
+               SELECT 1 FROM codesearch_repositories r \
+               WHERE r.created_at >= COALESCE(codesearch_connections.listed_at, 0)) THEN 1 ELSE 0 END, \
+             listed_at = CASE WHEN $4 IS NULL THEN $6 ELSE listed_at END WHERE id = $1",
         )
         .bind(id)
         .bind(super::millis(next))
         .bind(message)
         .bind(code)
         .bind(now())
+        .bind(super::millis(started))
         .execute(pool)
         .await
         .map(drop));

@@ -1,5 +1,7 @@
 //! Who may find each repository, according to forges and their [restrictions](super::restrictions).
 
+mod unlisted;
+
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -8,9 +10,10 @@ use uuid::Uuid;
 
 use super::accounts::AccountSource;
 
-use super::restrictions::{failed, forge_at, is_outdated, serves};
+use super::restrictions::places::{RestrictedPlaces, is_wiki};
+use super::restrictions::{RestrictedRow, Restriction, failed, forge_at, is_outdated, serves};
 use super::{Catalog, CatalogError, now, on};
-use crate::git::{place, without_port};
+use crate::git::place;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Readers {
@@ -66,21 +69,65 @@ fn add<K: std::hash::Hash + Eq>(
     }
 }
 
-#[derive(Default)]
-struct RestrictedPlaces {
-    exact: HashMap<String, String>,
-    /// Keyed without the port, because a forge may listen on several ports.
-    of_host: HashMap<String, String>,
+/// The readers that one connection reports for a repository.
+struct Report {
+    forge: String,
+    code: Arc<HashSet<String>>,
+    issues: Arc<HashSet<String>>,
 }
 
-impl RestrictedPlaces {
-    fn new(marks: impl Iterator<Item = (String, String)>) -> Self {
-        let mut places = Self::default();
-        for (place, identity) in marks {
-            places.of_host.insert(without_port(&place), identity.clone());
-            places.exact.insert(place, identity);
+/// Id, tenant and URL of a repository, and the id of the whole if it is a further part.
+type RepositoryRow = (Uuid, String, String, Option<Uuid>);
+
+/// The readers of restricted repositories, as far as their forges are trusted.
+#[derive(Default)]
+struct TrustedReaders<'a> {
+    of: HashMap<RepositoryId, Arc<HashSet<String>>>,
+    /// The readers of issues, by the id of their code repository.
+    of_issues: HashMap<RepositoryId, Arc<HashSet<String>>>,
+    /// By tenant and identity.
+    reports: HashMap<(&'a str, String), Vec<Report>>,
+}
+
+impl<'a> TrustedReaders<'a> {
+    fn new(
+        rows: &'a [RestrictedRow],
+        places: &HashMap<String, RestrictedPlaces>,
+        repositories: &[RepositoryRow],
+    ) -> Self {
+        let urls: HashMap<Uuid, &str> =
+            repositories.iter().map(|(id, _, url, _)| (*id, url.as_str())).collect();
+        let (mut all, mut names) = (Self::default(), ReaderSets::default());
+        for row in rows {
+            let mut read = |list: &str| names.read(if row.is_outdated { "[]" } else { list });
+            let code = read(&row.readers);
+            let issues = read(row.issue_readers.as_ref().unwrap_or(&row.readers));
+            // A forge always controls access to its own issues.
+            if let Some(id) = row.issues_id {
+                add(&mut all.of, RepositoryId(id), &issues);
+            }
+            let forge = forge_at(&row.forge_url);
+            let is_foreign = |url: &str| {
+                let found = places.get(&row.tenant).zip(place(url));
+                found.is_some_and(|(places, place)| places.is_foreign(&forge, &place))
+            };
+            // This row's forge only has a copy, or reports a URL that it does not serve.
+            if is_foreign(&row.url) {
+                continue;
+            }
+            // The repository may have been fetched from a URL that the forge reported earlier.
+            if let Some(id) = row.repository_id
+                && !urls.get(&id).is_some_and(|url| is_foreign(url))
+            {
+                add(&mut all.of, RepositoryId(id), &code);
+                add(&mut all.of_issues, RepositoryId(id), &issues);
+            }
+            if let Some((_, identity)) = row.place_and_identity() {
+                let report = Report { forge, code, issues };
+                all.reports.entry((row.tenant.as_str(), identity)).or_default().push(report);
+            }
         }
-        places
+        all
     }
 }
 
@@ -113,14 +160,16 @@ impl Catalog {
     pub async fn readers(&self) -> Result<Readers, CatalogError> {
         // Read repositories before readers. Readers are written first, so every repository read here has its readers
         // stored.
-        let repositories: Result<Vec<(Uuid, String, String)>, _> = on!(self, pool => sqlx::query_as(
-            "SELECT id, tenant, url FROM codesearch_repositories WHERE removed_at IS NULL \
+        let repositories: Result<Vec<RepositoryRow>, _> = on!(self, pool => sqlx::query_as(
+            "SELECT id, tenant, url, part_of FROM codesearch_repositories WHERE removed_at IS NULL \
              AND (EXISTS (SELECT 1 FROM codesearch_connections WHERE by_forge OR restricts) \
                OR EXISTS (SELECT 1 FROM codesearch_restrictions))",
         )
         .fetch_all(pool)
         .await);
         let repositories = repositories.map_err(failed())?;
+        // A poll stores its readers before it ends, so the same order applies here.
+        let unlisted = self.request_polls_for_unlisted().await?;
         let (rows, marks) = self.restricted().await?;
         let by_forge: Result<(i64,), _> = on!(self, pool => sqlx::query_as(
             "SELECT COUNT(*) FROM codesearch_connections WHERE restricts",
@@ -128,57 +177,27 @@ impl Catalog {
         .fetch_one(pool)
         .await);
         let by_forge = by_forge.map_err(failed())?.0 > 0 || !marks.is_empty();
-        let (mut names, nobody) = (ReaderSets::default(), Arc::default());
-        let (mut of, mut of_identity) = (HashMap::new(), HashMap::new());
-        for row in &rows {
-            let readers =
-                if row.is_outdated { Arc::clone(&nobody) } else { names.read(&row.readers) };
-            let mark = row.place_and_identity().and_then(|(place, _)| {
-                let mark = marks.get(&row.tenant)?.get(&place)?;
-                Some((mark, place))
-            });
-            // Another forge controls access to this URL. This row's forge only has a copy, or reports a URL that it
-            // does not serve.
-            if mark.is_some_and(|(mark, place)| !mark.is_of(&forge_at(&row.forge_url), &place)) {
-                // The row's forge still controls access to its own issues.
-                if let Some(id) = row.issues_id {
-                    let issue_readers = row.issue_readers.as_ref().filter(|_| !row.is_outdated);
-                    let readers = issue_readers.map_or(readers, |names_of| names.read(names_of));
-                    add(&mut of, RepositoryId(id), &readers);
-                }
-                continue;
-            }
-            if let Some(id) = row.repository_id {
-                add(&mut of, RepositoryId(id), &readers);
-            }
-            if let Some((_, identity)) = row.place_and_identity() {
-                add(&mut of_identity, (&row.tenant, identity), &readers);
-            }
-            if let Some((id, readers)) = row.issues_id.zip(row.issue_readers.as_ref()) {
-                let readers = names.read(readers);
-                add(&mut of, RepositoryId(id), &readers);
-            }
-        }
         let places: HashMap<String, RestrictedPlaces> = marks
             .into_iter()
-            .map(|(tenant, marks)| {
-                let marks = marks.into_iter().map(|(place, mark)| (place, mark.identity));
-                (tenant, RestrictedPlaces::new(marks))
-            })
+            .map(|(tenant, marks)| (tenant, RestrictedPlaces::new(marks)))
             .collect();
+        let TrustedReaders { mut of, mut of_issues, reports } =
+            TrustedReaders::new(&rows, &places, &repositories);
+        let nobody = Arc::<HashSet<String>>::default();
         let mut public = None;
-        for (id, tenant, url) in &repositories {
+        for (id, tenant, url, _) in &repositories {
             let id = RepositoryId(*id);
             let Some(places) = places.get(tenant).filter(|_| !of.contains_key(&id)) else {
                 continue;
             };
             let Some(place) = place(url) else { continue };
-            let identity = match places.exact.get(&place) {
-                Some(identity) => identity,
+            let marks: &[(String, Restriction)] = match places.exact(&place) {
+                Some(exact) => std::slice::from_ref(exact),
                 None => {
-                    let Some(identity) = places.of_host.get(&without_port(&place)) else {
+                    let marks = places.of_family(&place);
+                    if marks.is_empty() {
                         continue;
-                    };
+                    }
                     // Skip public repositories: the restriction may belong to a repository of the same name on another
                     // port of this host.
                     let public = match &mut public {
@@ -188,14 +207,34 @@ impl Catalog {
                     if public.contains(&id) {
                         continue;
                     }
-                    identity
+                    marks
                 }
             };
-            let readers = of_identity.get(&(tenant, identity.clone())).unwrap_or(&nobody);
-            of.insert(id, Arc::clone(readers));
+            // With restrictions on several other ports, it is unknown which applies.
+            if let [(restricted, mark)] = marks {
+                let reports = reports.get(&(tenant.as_str(), mark.identity.clone()));
+                let reports = reports.into_iter().flatten();
+                for report in reports.filter(|report| mark.is_of(&report.forge, restricted)) {
+                    add(&mut of, id, if is_wiki(&place) { &report.issues } else { &report.code });
+                    add(&mut of_issues, id, &report.issues);
+                }
+            }
+            of.entry(id).or_insert_with(|| Arc::clone(&nobody));
+        }
+        of.extend(unlisted.into_iter().map(|id| (id, Arc::clone(&nobody))));
+        for (id, .., whole) in &repositories {
+            if let Some(readers) = whole.and_then(|whole| of.get(&RepositoryId(whole)).cloned()) {
+                of.insert(RepositoryId(*id), readers);
+            }
         }
         let known = repositories.iter().map(|(id, ..)| RepositoryId(*id)).collect();
         let (issues, default_branches) = self.issues_and_branches().await?;
+        // A connection without the forge's permissions may have added the same issues.
+        for (id, code) in &issues {
+            if let Some(readers) = of_issues.get(code) {
+                of.entry(*id).or_insert_with(|| Arc::clone(readers));
+            }
+        }
         let accounts = self.account_sources().await?;
         Ok(Readers { by_forge, issues, default_branches, known, of, accounts })
     }

@@ -8,22 +8,26 @@
 //! A forge can report any URL, so it is trusted only for places on its own host and port, and for places that it
 //! restricted first. The second rule covers forges that are connected under an internal host name.
 
+mod changes;
+pub(super) mod places;
+
 use std::collections::{HashMap, HashSet};
 
 use uuid::Uuid;
 
+use self::places::{RestrictedPlaces, family};
 use super::connections::Connection;
 use super::forge_repositories::ForgeRepository;
 use super::rows::from_row;
 use super::{Catalog, CatalogError, in_transaction, now, on};
-use crate::git::{authority, identity, place, without_port};
+use crate::git::{authority, identity, place};
 
 pub(super) struct RestrictedRow {
     connection_id: Uuid,
     pub(super) tenant: String,
     forge_id: String,
     name: String,
-    url: String,
+    pub(super) url: String,
     pub(super) repository_id: Option<Uuid>,
     pub(super) issues_id: Option<Uuid>,
     pub(super) readers: String,
@@ -75,6 +79,11 @@ impl Restriction {
     pub(super) fn is_of(&self, forge: &str, place: &str) -> bool {
         serves(forge, place) || !forge.is_empty() && self.forge == forge
     }
+
+    /// Whether the forge that restricted `place` under another host name is no longer connected.
+    fn is_left(&self, place: &str, is_connected: impl Fn(&str) -> bool) -> bool {
+        !serves(&self.forge, place) && !is_connected(&self.forge)
+    }
 }
 
 pub(super) type RestrictionsByTenant = HashMap<String, HashMap<String, Restriction>>;
@@ -86,6 +95,11 @@ pub(super) fn serves(forge: &str, place: &str) -> bool {
 /// Returns the host and port of a connection's forge; empty for a URL without a host.
 pub(super) fn forge_at(url: &str) -> String {
     authority(url).unwrap_or_default()
+}
+
+/// Returns the beginning of all places below a connection's URL. A URL without an owner stands for the whole host.
+pub(super) fn prefix_of(url: &str) -> Option<String> {
+    place(url).or_else(|| authority(url)).map(|place| format!("{place}/"))
 }
 
 /// Restricts a place, unless the connection's forge no longer controls access. `$is_there` means that the repository
@@ -125,7 +139,7 @@ pub(super) use is_outdated;
 
 #[derive(Debug, Default)]
 pub struct Restrictions {
-    places: HashMap<String, Restriction>,
+    places: RestrictedPlaces,
     identities: HashSet<String>,
     taken: HashSet<String>,
 }
@@ -138,19 +152,18 @@ impl Restrictions {
     /// Returns whether a repository is restricted, by its URL or by its id on the forge.
     pub fn covers_url(&self, url: &str, name: &str, forge_id: &str) -> bool {
         place_and_identity(url, name, forge_id).is_some_and(|(place, identity)| {
-            self.places.contains_key(&place) || self.identities.contains(&identity)
+            self.places.exact(&place).is_some() || self.identities.contains(&identity)
         })
     }
 
     /// Whether the repository at a URL is unrestricted, or restricted by the forge of connection `by`.
     pub fn is_decided_by(&self, by: &Connection, url: &str) -> bool {
-        let mark = place(url).and_then(|place| Some((self.places.get(&place)?, place)));
-        mark.is_none_or(|(mark, place)| mark.is_of(&forge_at(&by.url), &place))
+        place(url).is_none_or(|place| !self.places.is_foreign(&forge_at(&by.url), &place))
     }
 
-    /// Returns whether the tenant has a repository with this URL, at any port.
+    /// Returns whether the tenant has a repository with this URL or its wiki, at any port.
     pub fn has_repository(&self, url: &str) -> bool {
-        place(url).is_some_and(|place| self.taken.contains(&without_port(&place)))
+        place(url).is_some_and(|place| self.taken.contains(&family(&place)))
     }
 }
 
@@ -183,8 +196,8 @@ impl Catalog {
         .fetch_all(pool)
         .await);
         let urls = urls.map_err(failed())?.into_iter();
-        let taken = urls.filter_map(|(url,)| Some(without_port(&place(&url)?))).collect();
-        Ok(Restrictions { places: marks, identities, taken })
+        let taken = urls.filter_map(|(url,)| Some(family(&place(&url)?))).collect();
+        Ok(Restrictions { places: RestrictedPlaces::new(marks), identities, taken })
     }
 
     /// Ends the restrictions of repositories that a forge has made public, if the forge is trusted for their places.
@@ -199,12 +212,12 @@ impl Catalog {
                 let is_served = serves(&forge, &place);
                 let ended = sqlx::query(
                     "DELETE FROM codesearch_restrictions WHERE tenant = $1 AND (place = $2 OR identity = $3) \
-                     AND ($4 OR forge = $5)",
+                     AND (SUBSTR(place, 1, LENGTH(CAST($4 AS TEXT))) = $4 OR forge = $5)",
                 )
                 .bind(&by.tenant)
                 .bind(place)
                 .bind(identity)
-                .bind(is_served)
+                .bind(format!("{forge}/"))
                 .bind(&forge)
                 .execute(&mut *tx)
                 .await
@@ -232,27 +245,8 @@ impl Catalog {
     /// Ends the restrictions of a connection's repositories, and of all places below its URL, so
     /// that only policies decide who finds them.
     pub async fn decide_by_policies(&self, connection: &Connection) -> Result<(), CatalogError> {
-        let below = place(&connection.url).map(|place| format!("{place}/"));
-        // A URL without an owner stands for the whole host.
-        let below = below.or_else(|| {
-            place(&format!("{}/x", connection.url)).map(|one| one.trim_end_matches('x').to_owned())
-        });
-        let known = self.connected(connection.id).await?;
-        let own: HashSet<String> = known
-            .values()
-            .filter_map(|one| {
-                place_and_identity(&one.connected.url, &one.connected.name, &one.connected.forge_id)
-            })
-            .map(|(_, identity)| identity)
-            .collect();
-        let marks = self.all_restrictions().await?.remove(&connection.tenant).unwrap_or_default();
-        let forge = forge_at(&connection.url);
-        let is_ended = |place: &str, mark: &Restriction| {
-            own.contains(&mark.identity) && mark.is_of(&forge, place)
-                || below.as_ref().is_some_and(|below| place.starts_with(below))
-        };
-        let ended = marks.iter().filter(|(place, mark)| is_ended(place, mark));
-        let ended: Vec<&String> = ended.map(|(place, _)| place).collect();
+        let Connection { tenant, url, id, .. } = connection;
+        let ended = self.places_of_connection(tenant, url, Some(*id)).await?;
         in_transaction!(self, "recording who may find repositories", tx => {
             sqlx::query(
                 "UPDATE codesearch_connections SET by_forge = FALSE, restricts = FALSE, readers_version = readers_version + 1 \
@@ -262,7 +256,7 @@ impl Catalog {
             .execute(&mut *tx)
             .await
             .map_err(failed())?;
-            for place in ended {
+            for place in &ended {
                 sqlx::query("DELETE FROM codesearch_restrictions WHERE tenant = $1 AND place = $2")
                     .bind(&connection.tenant)
                     .bind(place)
@@ -322,8 +316,8 @@ impl Catalog {
             if let Some(mark) = of_tenant.get_mut(&place) {
                 // The forge may have been reconnected under another host name, in which case the restriction moves to
                 // the new name.
-                let is_left = !serves(&mark.forge, &place)
-                    && !connected.contains(&(&*row.tenant, mark.forge.clone()));
+                let is_left =
+                    mark.is_left(&place, |of| connected.contains(&(&*row.tenant, of.to_owned())));
                 if mark.forge != forge && (is_left || serves(&forge, &place)) {
                     self.transfer_restriction(&row.tenant, &place, (&mark.forge, &forge)).await?;
                     mark.forge = forge;

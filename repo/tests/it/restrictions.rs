@@ -172,6 +172,74 @@ async fn a_forge_decides_only_about_its_own_repositories() {
 }
 
 #[tokio::test]
+async fn another_forge_cannot_widen_a_restriction_with_similar_urls_or_ids() {
+    let databases = Databases::new().await;
+    for catalog in databases.open().await {
+        let (ssh, wiki) =
+            ("ssh://git@git.example/acme/app", "https://git.example/acme/app.wiki.git");
+        let app = inserted(&catalog, &new("a/app", APP)).await.repository.id;
+        let over_ssh = inserted(&catalog, &new("a/ssh", ssh)).await.repository.id;
+        let wiki = inserted(&catalog, &new("a/wiki", wiki)).await.repository.id;
+        let acme = forge(&catalog, "acme", true).await;
+        let real = ForgeRepository {
+            issue_readers: Some(r#"["ann"]"#.to_owned()),
+            ..private(r#"["ann","bob"]"#)
+        };
+        catalog.record_connected(acme.id, &[real], true).await.unwrap();
+        assert_eq!(readers(&catalog, wiki).await, names(&["ann"]));
+
+        let other = forge_at(&catalog, "https://git.example.org/acme", true).await;
+        let claim = |id: &str, name: &str, url: &str| ForgeRepository {
+            forge_id: id.to_owned(),
+            name: name.to_owned(),
+            url: url.to_owned(),
+            ..private(r#"["eve"]"#)
+        };
+        let same_id = claim("7", "acme/x", "https://git.example/acme/x.git");
+        let claims = [same_id, claim("8", "acme/app", ssh)];
+        catalog.record_connected(other.id, &claims, true).await.unwrap();
+        assert_eq!(readers(&catalog, app).await, names(&["ann", "bob"]));
+        assert_eq!(readers(&catalog, over_ssh).await, names(&[]));
+        assert!(catalog.is_restricted_by_other_forge(app, other.id).await.unwrap());
+        assert!(!catalog.is_restricted_by_other_forge(app, acme.id).await.unwrap());
+
+        // This name and URL have the identity of the restricted repository.
+        let shown = claim("7", ".org/acme/y", "https://git.example.org/acme/y.git");
+        catalog.end_restrictions(&other, &[shown]).await.unwrap();
+        assert!(
+            catalog
+                .restrictions("default")
+                .await
+                .unwrap()
+                .covers(&ForgeRepository { forge_id: "9".to_owned(), ..public() })
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_repository_is_hidden_until_a_poll_that_began_after_its_addition() {
+    let databases = Databases::new().await;
+    for catalog in databases.open().await {
+        let acme = forge(&catalog, "acme", true).await;
+        let (now, minute) = (time::OffsetDateTime::now_utc(), time::Duration::minutes(1));
+        catalog.record_poll_since(acme.id, now - minute, None, now).await.unwrap();
+        let app = inserted(&catalog, &new("a/app", APP)).await.repository.id;
+        let beside = inserted(&catalog, &new("a/beside", "https://git.example/acme2/app")).await;
+        assert_eq!(readers(&catalog, app).await, names(&[]));
+        assert_eq!(readers(&catalog, beside.repository.id).await, None);
+
+        let later = time::OffsetDateTime::now_utc() + minute;
+        let failure = Some(("forge-sign-in", "refused"));
+        catalog.record_poll_since(acme.id, later, failure, later).await.unwrap();
+        assert_eq!(readers(&catalog, app).await, names(&[]));
+        let before = catalog.readers_version().await.unwrap();
+        catalog.record_poll_since(acme.id, later, None, later).await.unwrap();
+        assert_ne!(catalog.readers_version().await.unwrap(), before);
+        assert_eq!(readers(&catalog, app).await, None);
+    }
+}
+
+#[tokio::test]
 async fn nodes_of_the_last_release_end_no_restriction() {
     let databases = Databases::new().await;
     for (url, catalog) in databases.urls.iter().zip(databases.open().await) {
