@@ -41,7 +41,7 @@
 pub mod codec;
 mod compat;
 pub mod consensus;
-#[cfg(any(fuzzing, test))]
+#[cfg(any(feature = "fuzzing", test))]
 pub mod fuzzing;
 pub mod gossip;
 pub mod name;

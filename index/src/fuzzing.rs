@@ -1,7 +1,9 @@
-//! Entry points for the fuzz target of the codecs, compiled only for fuzzing.
+//! Entry points for the fuzz target of the codecs.
 //!
 //! Checksums do not exclude malicious bytes, as the author of a file can compute them, too. Invalid bytes must be an
 //! error, never a panic or a read out of bounds.
+
+#![allow(clippy::expect_used)]
 
 use std::path::Path;
 

@@ -84,7 +84,7 @@ pub mod document;
 pub mod encoding;
 pub mod error;
 mod fourgram;
-#[cfg(fuzzing)]
+#[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod options;
 mod parallel;

@@ -26,7 +26,7 @@ mod store;
 mod types;
 mod wire;
 
-#[cfg(any(fuzzing, test))]
+#[cfg(any(feature = "fuzzing", test))]
 pub(crate) mod fuzzing {
     //! The message types that [`crate::fuzzing`] reads.
     pub(crate) use super::wire::{

@@ -1,0 +1,87 @@
+//! The bodies of the fuzz targets.
+//!
+//! Each module has a function `run`, which takes arbitrary bytes and panics if it finds a bug. `tests/fuzz/` calls it
+//! from libFuzzer, on a nightly toolchain. This crate's tests call it with each file in `tests/fuzz/corpus/`.
+//!
+//! An input with several fields has a line `--` between them, so that it can be read and written by hand.
+
+// A panic is how a target reports a bug.
+#![allow(clippy::expect_used)]
+
+pub mod codec;
+pub mod gossip;
+pub mod plan_sound;
+pub mod query_parse;
+
+const SEPARATOR: &[u8] = b"\n--\n";
+
+/// Splits an input into fields. The last field takes the rest, and missing ones are empty.
+fn fields<const N: usize>(mut rest: &[u8]) -> [&[u8]; N] {
+    let mut fields = [&rest[..0]; N];
+    for (number, field) in fields.iter_mut().enumerate() {
+        match rest.windows(SEPARATOR.len()).position(|window| window == SEPARATOR) {
+            Some(end) if number + 1 < N => {
+                *field = &rest[..end];
+                rest = &rest[end + SEPARATOR.len()..];
+            }
+            _ => {
+                *field = rest;
+                break;
+            }
+        }
+    }
+    fields
+}
+
+/// Returns the first bytes, followed by zeros if there are too few.
+fn padded<const N: usize>(bytes: &[u8]) -> [u8; N] {
+    std::array::from_fn(|place| bytes.get(place).copied().unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+
+    use super::*;
+
+    /// Runs a target on each file of its corpus.
+    fn replay(target: &str, run: fn(&[u8])) {
+        let package = std::env::var("CARGO_MANIFEST_DIR").unwrap();
+        let corpus = Path::new(&package).join("../fuzz/corpus").join(target);
+        let files: Vec<_> =
+            fs::read_dir(corpus).unwrap().map(|file| file.unwrap().path()).collect();
+        assert!(!files.is_empty(), "{target} has no corpus");
+        for file in files {
+            println!("{}", file.display());
+            run(&fs::read(file).unwrap());
+        }
+    }
+
+    #[test]
+    fn the_corpus_of_codec_passes() {
+        replay("codec", codec::run);
+    }
+
+    #[test]
+    fn the_corpus_of_gossip_passes() {
+        replay("gossip", gossip::run);
+    }
+
+    #[test]
+    fn the_corpus_of_plan_sound_passes() {
+        replay("plan_sound", plan_sound::run);
+    }
+
+    #[test]
+    fn the_corpus_of_query_parse_passes() {
+        replay("query_parse", query_parse::run);
+    }
+
+    #[test]
+    fn the_last_field_takes_the_rest_and_missing_fields_are_empty() {
+        let input = b"a\n--\nb\n--\nc";
+        assert_eq!(fields::<2>(input), ["a", "b\n--\nc"].map(str::as_bytes));
+        assert_eq!(fields::<4>(input), ["a", "b", "c", ""].map(str::as_bytes));
+    }
+}

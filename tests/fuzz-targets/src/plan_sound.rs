@@ -1,0 +1,56 @@
+//! Checks that the trigram plan of a pattern never excludes a text that the pattern matches.
+//!
+//! The input's fields are flags (`l` for a literal, `s` for case sensitivity), the pattern, and the text.
+
+use std::collections::HashSet;
+
+use aeterna_index::plan::{MAX_GRAMS, plan};
+use aeterna_index::query::regex::compile;
+use aeterna_index::query::tree::{Case, Matcher, Pattern, Scope};
+use aeterna_index::trigram::{Gram, fold_text, gram};
+
+use crate::fields;
+
+fn grams_of(text: &[u8]) -> HashSet<Gram> {
+    let mut folded = Vec::new();
+    fold_text(text, &mut folded);
+    let raw = text.windows(3);
+    raw.chain(folded.windows(3)).map(|window| gram(window[0], window[1], window[2])).collect()
+}
+
+/// Runs the checks on one input.
+///
+/// # Panics
+/// If a check fails.
+pub fn run(input: &[u8]) {
+    let [flags, source, text] = fields(input);
+    let (literal, sensitive) = (flags.contains(&b'l'), flags.contains(&b's'));
+    let Ok(source) = std::str::from_utf8(source) else { return };
+    if source.len() > 200 {
+        return;
+    }
+    let matcher = match literal {
+        true => Matcher::Literal(source.to_owned()),
+        false => Matcher::Regex(source.to_owned()),
+    };
+    let case = match sensitive {
+        true => Case::Sensitive,
+        false => Case::Insensitive,
+    };
+    let pattern = Pattern { matcher, case, scope: Scope::Content, position: 0..source.len() };
+    let Ok(plan) = plan(&pattern) else { return };
+    assert!(plan.expr.gram_count() <= MAX_GRAMS);
+    let Ok(regex) = compile(&pattern) else { return };
+    // A pattern matches its own text more often than random input.
+    let near = [text, source.as_bytes(), text].concat();
+    for text in [text, &near] {
+        let Some(found) = regex.find(text) else {
+            continue;
+        };
+        let grams = grams_of(text);
+        assert!(plan.expr.matches(&|gram| grams.contains(&gram)), "{}", plan.expr);
+        assert!(found.len() >= plan.min_len);
+        assert!(plan.max_len.is_none_or(|max| found.len() <= max));
+        assert!(plan.crosses_lines || !text[found.range()].contains(&b'\n'));
+    }
+}
