@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 
 use crate::children;
@@ -19,10 +19,8 @@ pub(crate) const AS_TESTED: [&str; 3] = [
     "aeterna-index/failpoints,aeterna-repo/failpoints,aeterna-simulation/mistakes",
 ];
 
-const EVERYTHING: [&str; 2] = ["build", "--all-targets"];
-
 /// Makes cargo compile the workspace's crates with clippy, which saves compiling them again for the lints.
-pub(crate) const WITH_CLIPPY: (&str, &str) = ("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
+const WITH_CLIPPY: (&str, &str) = ("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
 
 /// The executables of a build, and the compiler's warnings.
 #[derive(Debug, Default, PartialEq)]
@@ -30,7 +28,7 @@ pub(crate) struct Artifacts {
     programs: BTreeMap<String, PathBuf>,
     pub(crate) tests: Vec<TestProgram>,
     /// Also holds the compiler's errors, but then the build has failed.
-    pub(crate) warnings: BTreeSet<String>,
+    warnings: BTreeSet<String>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,6 +72,15 @@ impl Artifacts {
         self.programs.get(name).cloned().with_context(|| format!("cargo built no program `{name}`"))
     }
 
+    /// Fails if the compiler or clippy has warned. Cargo repeats the warnings of crates that it did not compile again.
+    pub(crate) fn deny_warnings(&self) -> Result<()> {
+        if !self.warnings.is_empty() {
+            let warnings = String::from_iter(self.warnings.iter().map(String::as_str));
+            bail!("the compiler or clippy has warnings:\n{warnings}");
+        }
+        Ok(())
+    }
+
     fn add(&mut self, line: &str) {
         if let Ok(CompilerMessage { message }) = serde_json::from_str(line) {
             // A crate and its unit tests get the same warnings.
@@ -100,18 +107,28 @@ impl Artifacts {
     }
 }
 
+/// Returns a cargo command, such as `build`, for the one variant that tests and checks share.
+///
+/// The caller must select at least one test or example. Otherwise, cargo leaves out the features that
+/// dev-dependencies enable, which is another variant.
+pub(crate) fn as_tested(root: &Path, subcommand: &str) -> Command {
+    let mut command = cargo(root);
+    command.arg(subcommand).args(AS_TESTED).envs([WITH_CLIPPY]);
+    command
+}
+
 pub(crate) fn everything(root: &Path) -> Result<Artifacts> {
-    run(cargo(root).args(EVERYTHING).args(AS_TESTED))
+    run(as_tested(root, "build").arg("--all-targets"))
 }
 
-/// Like [`everything`], and clippy's lints are among the warnings.
-pub(crate) fn everything_linted(root: &Path) -> Result<Artifacts> {
-    run(cargo(root).args(EVERYTHING).args(AS_TESTED).envs([WITH_CLIPPY]))
+/// Builds the tests of some targets, such as `--lib`. For an integration test, cargo also builds its package's programs.
+pub(crate) fn tests(root: &Path, targets: &[&str]) -> Result<Artifacts> {
+    run(as_tested(root, "test").arg("--no-run").args(targets))
 }
 
-/// Builds the server alone, without optimisation.
+/// Builds the server and its black-box tests, without optimisation, and returns the server.
 pub(crate) fn aeterna(root: &Path) -> Result<PathBuf> {
-    run_cargo(root, &["build", "--workspace", "--bin", AETERNA])?.program(AETERNA)
+    run(as_tested(root, "build").args(["--bin", AETERNA, "--test", "it"]))?.program(AETERNA)
 }
 
 pub(crate) fn run_cargo(root: &Path, arguments: &[&str]) -> Result<Artifacts> {
@@ -166,8 +183,10 @@ mod tests {
     fn a_warning_counts_once() {
         let message = r#"{"reason": "compiler-message", "message": {"rendered": "warning: x\n"}}"#;
         let mut artifacts = Artifacts::default();
+        assert!(artifacts.deny_warnings().is_ok());
         artifacts.add(message);
         artifacts.add(message);
+        assert!(artifacts.deny_warnings().is_err());
         assert_eq!(Vec::from_iter(artifacts.warnings), ["warning: x\n"]);
     }
 }

@@ -27,8 +27,8 @@ const NETWORK: &str = "10.77.0.0/24";
 const FOLDER_PREFIX: &str = "aeterna-chaos-";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The short runs as seed, minutes and replicas. Each is long enough to inject most kinds of faults.
-const SHORT_RUNS: [[&str; 3]; 2] = [["4", "2.5", "1"], ["9", "2", "2"]];
+/// The short run of `cargo xtask test`, which is long enough to inject most kinds of faults.
+const SHORT_RUN: [&str; 6] = ["--seed", "4", "--minutes", "2.5", "--replicas", "1"];
 
 const IP: DebianProgram = DebianProgram {
     program: "ip",
@@ -64,20 +64,22 @@ pub(crate) struct Options {
 /// Checks in advance that the needed programs exist, and that network namespaces can be created.
 pub(crate) fn prepare() -> Result<()> {
     tools::debian_program(&IP)?;
+    check_privileges()
+}
+
+/// Fails unless this process may create network namespaces.
+pub(crate) fn check_privileges() -> Result<()> {
     // The trial namespace is destroyed when its thread exits.
     let tried = std::thread::spawn(new_network).join();
     tried.map_err(|_| anyhow!("the test of network namespaces panicked"))?
 }
 
-/// Returns the commands for the short runs of the test suite. Each run needs its own process, because it never leaves
-/// its network namespace.
-pub(crate) fn short_runs(xtask: &Path, aeterna: &Path, chaos: &Path) -> [Command; 2] {
-    SHORT_RUNS.map(|[seed, minutes, replicas]| {
-        let mut command = as_account(None, xtask);
-        command.args(["chaos", "--seed", seed, "--minutes", minutes, "--replicas", replicas]);
-        command.arg("--programs").args([aeterna, chaos]);
-        command
-    })
+/// Returns the command for the short run of the test suite. A run needs its own process, because it never leaves its
+/// network namespace.
+pub(crate) fn short_run(xtask: &Path, aeterna: &Path, chaos: &Path) -> Command {
+    let mut command = as_account(None, xtask);
+    command.arg("chaos").args(SHORT_RUN).arg("--programs").args([aeterna, chaos]);
+    command
 }
 
 /// Only the current thread enters the new network namespace. Processes that it starts afterwards inherit the namespace.

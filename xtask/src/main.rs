@@ -25,6 +25,8 @@ mod s3;
 mod secrets;
 mod servers;
 mod simulate;
+mod soak;
+mod stages;
 mod test;
 mod tools;
 mod upgrade;
@@ -43,11 +45,13 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Run all tests, with the servers that they need
+    /// Run the tests, with the servers that they need
     Test(test::Options),
+    /// Run the slow checks: fuzzing, packages, long simulation and chaos, upgrade, drill, rustdoc
+    Soak(soak::Options),
     /// Simulate a cluster and its faults in one thread, once for each seed
     Simulate(simulate::Options),
-    /// Check format, lints, documentation, licences, links, fuzzing
+    /// Check format, lints, documentation, licences, links, scripts, fuzzing
     Check(check::Options),
     /// Format the code
     Fix,
@@ -74,6 +78,7 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let outcome = children::forward_signals().and_then(|()| match arguments.command {
         Task::Test(options) => test::run(&options),
+        Task::Soak(options) => soak::run(&options),
         Task::Simulate(options) => simulate::run(&options),
         Task::Check(options) => check::run(&options),
         Task::Fix => check::fix(),

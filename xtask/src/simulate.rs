@@ -7,8 +7,8 @@ use anyhow::Result;
 use crate::{build, children, paths};
 
 pub(crate) const PROGRAM: &str = "aeterna-simulation";
-/// Arguments for the test suite: the seeds that once found a bug, and 300 others.
-pub(crate) const ARGUMENTS_IN_TESTS: [&str; 3] = ["--regressions", "--seeds", "300"];
+/// Arguments for the test suite: the seeds that once found a bug, and 100 others.
+pub(crate) const ARGUMENTS_IN_TESTS: [&str; 3] = ["--regressions", "--seeds", "100"];
 const SEEDS: u64 = 1_000;
 
 #[derive(clap::Args)]
@@ -29,8 +29,7 @@ pub(crate) struct Options {
 
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
-    let arguments = [&["test", "--test", "simulation", "--no-run"][..], &build::AS_TESTED].concat();
-    let program = build::run_cargo(&root, &arguments)?.program(PROGRAM)?;
+    let program = build::tests(&root, &["--test", "simulation"])?.program(PROGRAM)?;
     let mut command = Command::new(program);
     command.args(["--seeds", &options.seeds.to_string(), "--from", &options.from.to_string()]);
     for (flag, is_given) in [("--log", options.log), ("--twice", options.twice)] {

@@ -6,6 +6,7 @@ mod fuzzing;
 mod lengths;
 mod licences;
 mod links;
+mod scripts;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,10 +14,10 @@ use std::process::Command;
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 
-use crate::build::cargo;
-use crate::{children, paths};
+use crate::build::{self, cargo};
+use crate::{children, paths, stages};
 
-const FUZZ_SECONDS: u32 = 20;
+pub(crate) const FUZZ_SECONDS: u32 = 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Stage {
@@ -28,6 +29,8 @@ pub(crate) enum Stage {
     Links,
     /// docs/dependencies.md says why each direct dependency is there, and names no others
     Dependencies,
+    /// JavaScript, Python and shell scripts pass their linters and type checkers
+    Scripts,
     /// The Helm chart renders objects that Kubernetes takes, with all values in docs/kubernetes.md
     Chart,
     /// Licences, sources and banned crates, by cargo-deny
@@ -56,41 +59,12 @@ pub(crate) struct Options {
 /// Runs the stages in order, quick ones first, and fails at the end if any stage failed.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
-    let stages = match options.stages.as_slice() {
-        [] => Stage::value_variants(),
-        stages => stages,
-    };
-    let mut failed = Vec::new();
-    for stage in stages.iter().filter(|stage| !options.skip.contains(stage)) {
-        let section = children::section(&format!("check: {}", name(*stage)));
-        if let Err(error) = check(*stage, &root, options) {
-            if children::interrupted().is_some() {
-                return Err(error);
-            }
-            println!("{error:#}");
-            failed.push(name(*stage));
-        }
-        section.done();
-    }
-    if !failed.is_empty() {
-        bail!("these checks failed, for the reasons above: {}", failed.join(", "));
-    }
-    println!("\n== all checks passed");
-    Ok(())
-}
-
-/// Runs the fuzz targets, unless their code has passed before.
-pub(crate) fn fuzz_changed_code(root: &Path) -> Result<()> {
-    fuzzing::check(root, FUZZ_SECONDS, true)
+    stages::run("check", &options.stages, &options.skip, |stage| check(stage, &root, options))
 }
 
 /// Applies the fixes that can be automated: formatting.
 pub(crate) fn fix() -> Result<()> {
     children::run(cargo(&paths::workspace()?).args(["fmt", "--all"]))
-}
-
-fn name(stage: Stage) -> String {
-    stage.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
 }
 
 fn check(stage: Stage, root: &Path, options: &Options) -> Result<()> {
@@ -99,16 +73,10 @@ fn check(stage: Stage, root: &Path, options: &Options) -> Result<()> {
         Stage::Lengths => lengths::check(root),
         Stage::Links => links::check(root),
         Stage::Dependencies => dependencies::check(root),
+        Stage::Scripts => scripts::check(root),
         Stage::Chart => chart::check(root),
         Stage::Licences => licences::check(root),
-        Stage::Clippy => children::run(cargo(root).args([
-            "clippy",
-            "--workspace",
-            "--all-targets",
-            "--",
-            "-D",
-            "warnings",
-        ])),
+        Stage::Clippy => build::everything(root)?.deny_warnings(),
         Stage::Documentation => children::run(
             cargo(root)
                 .args(["doc", "--workspace", "--no-deps"])

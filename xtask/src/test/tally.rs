@@ -1,5 +1,6 @@
 //! Runs tests, and adds up their results.
 
+use std::cmp::Reverse;
 use std::process::{Command, ExitStatus, Output};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
@@ -19,6 +20,8 @@ pub(super) struct Tally {
     ignored: u64,
     /// Failures without a result line: a test binary that crashed or could not be built.
     broken: Vec<String>,
+    /// The time that each program took, with its title.
+    times: Vec<(Duration, String)>,
 }
 
 /// A command that has ended, and whose output has not been shown.
@@ -45,6 +48,7 @@ impl Tally {
         let text = String::from_utf8_lossy(&output.stdout);
         println!("\n== {title}\n{}{text}", String::from_utf8_lossy(&output.stderr));
         println!("-- {title}, in the background: {}", children::seconds(*duration));
+        self.times.push((*duration, format!("{title}, in the background")));
         let failed = self.failed;
         text.lines().for_each(|line| self.add(line));
         self.ended(command, output.status, failed)
@@ -63,12 +67,16 @@ impl Tally {
     }
 
     /// Runs tests with visible output.
-    pub(super) fn run(&mut self, command: &mut Command) -> Result<()> {
+    pub(super) fn run(&mut self, title: &str, command: &mut Command) -> Result<()> {
+        let section = children::section(title);
+        let started = Instant::now();
         let failed = self.failed;
         let status = children::run_by_line(command, |line| {
             println!("{line}");
             self.add(line);
         })?;
+        self.times.push((started.elapsed(), title.to_owned()));
+        section.done();
         self.ended(command, status, failed)
     }
 
@@ -145,9 +153,13 @@ impl Tally {
         }
     }
 
-    /// Prints the totals, and fails unless all tests have run and passed.
-    pub(super) fn conclude(self, started: Instant) -> Result<()> {
+    /// Prints the times, longest first, and the totals, and fails unless all tests have run and passed.
+    pub(super) fn conclude(mut self, started: Instant) -> Result<()> {
         println!("\n== all tests: {}", children::seconds(started.elapsed()));
+        self.times.sort_by_key(|(duration, _)| Reverse(*duration));
+        for (duration, title) in &self.times {
+            println!("{:>12}  {title}", children::seconds(*duration));
+        }
         for problem in &self.broken {
             println!("{problem}");
         }
@@ -175,7 +187,7 @@ mod tests {
         tally.add("running 4 tests");
         tally.add("test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 9 filtered out; finished in 0.00s");
         tally.add("test result: FAILED. 2 passed; 5 failed; 0 ignored; 0 measured; 0 filtered out; finished in 1.20s");
-        assert_eq!(tally, Tally { passed: 5, failed: 5, ignored: 1, broken: Vec::new() });
+        assert_eq!(tally, Tally { passed: 5, failed: 5, ignored: 1, ..Tally::default() });
     }
 
     #[test]
@@ -190,7 +202,7 @@ mod tests {
     #[test]
     fn a_test_binary_that_crashes_is_a_failure() {
         let mut tally = Tally { passed: 1, ..Tally::default() };
-        tally.run(Command::new("sh").args(["-c", "kill -SEGV $$"])).unwrap();
+        tally.run("crash", Command::new("sh").args(["-c", "kill -SEGV $$"])).unwrap();
         assert!(tally.conclude(Instant::now()).is_err());
     }
 
