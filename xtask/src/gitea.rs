@@ -1,23 +1,21 @@
-//! A private Gitea for one run, built from its Go module. It uses a temporary folder and free loopback ports.
+//! A private Gitea for one run. It uses a temporary folder and free loopback ports.
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use aeterna_testkit::free_ports;
 use anyhow::{Context, Result};
 use nix::sys::signal::Signal;
 use nix::unistd::{Pid, Uid, User};
-use serde::Deserialize;
 
 use crate::bench::http::Client;
 use crate::servers::{Folder, Server, as_account, start_http};
-use crate::tools::DebianProgram;
-use crate::{children, paths, tools};
+use crate::tools::{CondaTool, DebianProgram};
+use crate::{children, tools};
 
-const MODULE: &str = "code.gitea.io/gitea";
-const VERSION: &str = "v1.26.0";
+const GITEA: CondaTool = CondaTool { program: PROGRAM, package: "gitea", version: "1.25.5" };
 const FOLDER_PREFIX: &str = "aeterna-test-gitea-";
 const USER: &str = "root-of-tests";
 const PROGRAM: &str = "gitea";
@@ -27,8 +25,6 @@ const SQLITE: DebianProgram = DebianProgram {
     package: "sqlite3",
     needed_for: "a forge with many repositories",
 };
-/// Folders that the server needs besides its program.
-const PARTS: [&str; 3] = ["templates", "options", "public"];
 
 /// A running server. Dropping it stops it and deletes its files.
 pub(crate) struct Gitea {
@@ -40,18 +36,10 @@ pub(crate) struct Gitea {
     token: String,
 }
 
-/// Location of the module's files in Go's cache.
-#[derive(Deserialize)]
-struct Module {
-    #[serde(rename = "Dir")]
-    folder: PathBuf,
-}
-
 impl Gitea {
-    /// Starts an empty server. The first build takes up to half an hour.
+    /// Starts an empty server.
     pub(crate) fn start() -> Result<Self> {
-        let module = module()?;
-        let built = built(&module)?;
+        let program = tools::conda_tool(&GITEA)?;
         let [port] = free_ports::<1>()?;
         let mut gitea = Self {
             server: Server::new("Gitea", Signal::SIGTERM),
@@ -61,7 +49,7 @@ impl Gitea {
             address: SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port),
             token: String::new(),
         };
-        gitea.prepare(&module, &built)?;
+        gitea.prepare(&program)?;
         let user = ["admin", "user"];
         let new = ["create", "--admin", "--username", USER, "--random-password"];
         let address = ["--email", "root@example.test", "--must-change-password=false"];
@@ -74,18 +62,10 @@ impl Gitea {
         Ok(gitea)
     }
 
-    /// Copies the server's files into the folder, where its account can read them.
-    fn prepare(&self, module: &Module, built: &Path) -> Result<()> {
+    /// Copies the program into the folder, where the server's account can read it, and writes its settings.
+    fn prepare(&self, program: &Path) -> Result<()> {
         let folder = &*self.folder;
-        fs::copy(built, folder.join(PROGRAM))?;
-        for part in PARTS {
-            children::run(Command::new("cp").arg("-r").arg(module.folder.join(part)).arg(folder))?;
-        }
-        children::run(Command::new("chmod").args(["-R", "u+w,a+rX"]).arg(folder))?;
-        // The Go module lacks the compiled front end, so a placeholder takes its place.
-        let assets = folder.join("public/assets/.vite");
-        fs::create_dir_all(&assets)?;
-        fs::write(assets.join("manifest.json"), "{}")?;
+        fs::copy(program, folder.join(PROGRAM))?;
         let name = match &self.account {
             Some(user) => user.name.clone(),
             None => User::from_uid(Uid::effective())?.context("this user has no name")?.name,
@@ -162,49 +142,6 @@ impl Gitea {
     }
 }
 
-fn module() -> Result<Module> {
-    let named = format!("{MODULE}@{VERSION}");
-    let output = children::output(Command::new("go").args(["mod", "download", "-json", &named]))
-        .context("Gitea is built with Go 1.26 or later, which has to be installed")?;
-    Ok(serde_json::from_str(&output)?)
-}
-
-/// Returns the program, and builds it if necessary. `go install` refuses the module because it replaces some of its
-/// dependencies, so the build uses an empty module with the same replacements.
-fn built(module: &Module) -> Result<PathBuf> {
-    let folder = paths::cache()?.join("tools").join(format!("gitea-{}", &VERSION[1..]));
-    let program = folder.join("gitea");
-    if program.is_file() {
-        return Ok(program);
-    }
-    println!("building Gitea {VERSION}, once");
-    let work = Folder::new("aeterna-gitea-build-")?;
-    for file in ["go.mod", "go.sum"] {
-        fs::write(work.join(file), fs::read(module.folder.join(file))?)?;
-    }
-    let go = |arguments: &[&str]| {
-        let mut command = Command::new("go");
-        command.current_dir(&*work).args(arguments);
-        command
-    };
-    let required = format!("-require={MODULE}@{VERSION}");
-    let edit = [
-        "mod",
-        "edit",
-        "-module=test.invalid/gitea",
-        "-droptool=code.gitea.io/gitea-vet",
-        &required,
-    ];
-    children::run(&mut go(&edit))?;
-    fs::create_dir_all(&folder)?;
-    let partial = folder.join(format!("partial-{}", std::process::id()));
-    let tags =
-        ["build", "-mod=mod", "-tags", "sqlite sqlite_unlock_notify", "-ldflags", "-s -w", "-o"];
-    children::run(go(&tags).arg(&partial).arg(MODULE))?;
-    fs::rename(&partial, &program)?;
-    Ok(program)
-}
-
 fn configuration(folder: &Path, user: &str, port: u16) -> String {
     let folder = folder.display();
     format!(
@@ -215,7 +152,6 @@ WORK_PATH = {folder}
 HTTP_ADDR = 127.0.0.1
 HTTP_PORT = {port}
 ROOT_URL = http://127.0.0.1:{port}/
-STATIC_ROOT_PATH = {folder}
 DISABLE_SSH = true
 OFFLINE_MODE = true
 [database]
