@@ -24,6 +24,7 @@ pub struct Caller {
     /// Name of the person or service, unique in its tenant.
     pub principal: String,
     pub tenant: String,
+    /// A narrowed token has a reserved entry here; [`Self::memberships`] returns only the names.
     pub roles: BTreeSet<String>,
     pub groups: BTreeSet<String>,
     pub sign_in: SignIn,

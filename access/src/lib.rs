@@ -47,6 +47,7 @@ pub mod audit;
 pub mod caller;
 mod compat;
 pub mod credential;
+mod memberships;
 pub mod network;
 pub mod oidc;
 pub mod policy;
@@ -58,3 +59,4 @@ pub mod trusted;
 
 pub use action::{Action, Scope};
 pub use caller::{Caller, SignIn};
+pub use memberships::Memberships;

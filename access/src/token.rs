@@ -1,6 +1,7 @@
 //! API tokens. They consist of `aet_`, a public id, and a secret that is shown once and stored as its SHA-256.
 
 mod administrator;
+mod lineage;
 mod secret;
 
 use std::collections::BTreeSet;
@@ -13,11 +14,13 @@ use time::OffsetDateTime;
 use uuid::Uuid;
 
 pub use administrator::{AdministratorToken, AdministratorTokenError};
+pub use lineage::{Lineage, MAX_LINEAGE, Origin, Ownership};
 pub use secret::{RandomnessError, Secret};
 use secret::{SECRET_BYTES, random};
 
 use crate::action::Scope;
 use crate::caller::{Caller, SignIn};
+use crate::memberships::Memberships;
 
 /// Prefix of every API token, which scanners for leaked secrets can find.
 pub const TOKEN_PREFIX: &str = "aet_";
@@ -159,6 +162,8 @@ impl TokenRecord {
         self.revoked_at.is_none() && self.expires_at.is_none_or(|end| end > now)
     }
 
+    /// Checks a presented token against this record alone. [`Lineage`] adds the token's owner and the tokens that it
+    /// was made with.
     pub fn sign_in(
         &self,
         presented: &PresentedToken,
@@ -175,15 +180,24 @@ impl TokenRecord {
         if self.expires_at.is_some_and(|end| end <= now) {
             return Err(TokenError::Expired);
         }
-        Ok(Caller {
+        Ok(self.caller())
+    }
+
+    pub fn memberships(&self) -> Memberships {
+        Memberships { roles: self.roles.clone(), groups: self.groups.clone() }
+    }
+
+    fn caller(&self) -> Caller {
+        let caller = Caller {
             principal: self.principal.clone(),
             tenant: self.tenant.clone(),
-            roles: self.roles.clone(),
-            groups: self.groups.clone(),
+            roles: BTreeSet::new(),
+            groups: BTreeSet::new(),
             sign_in: SignIn::Token(self.id),
             scopes: self.scopes.clone(),
             request_id: String::new(),
-        })
+        };
+        caller.with_memberships(self.memberships())
     }
 
     /// Returns the new `last_used_at` after a use, or `None` if the stored time is in the same minute.

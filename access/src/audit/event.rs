@@ -6,6 +6,7 @@ use time::OffsetDateTime;
 
 use crate::action::{Action, Scope};
 use crate::caller::{Caller, SignIn};
+use crate::memberships::Memberships;
 
 /// Maximum number of characters in each field, except the tenant and the details.
 const MAX_TEXT: usize = 2_000;
@@ -70,7 +71,10 @@ impl AuditEvent {
             id: object.id.clone(),
             standing: caller.into(),
         };
-        Self::new(caller, action, &*object.name, allowed).with_detail(detail.to_string())
+        let detail = StoredDetail { detail, required: caller.required_memberships() };
+        // Serialisation cannot fail: all map keys are strings.
+        let detail = serde_json::to_string(&detail).unwrap_or_default();
+        Self::new(caller, action, &*object.name, allowed).with_detail(detail)
     }
 
     pub fn with_detail(self, detail: impl Into<String>) -> Self {
@@ -79,14 +83,19 @@ impl AuditEvent {
 
     /// Returns the caller at the time of the event, if the details have its [`Entitlements`].
     pub fn caller(&self) -> Option<Caller> {
-        let Entitlements { roles, groups, scopes } = serde_json::from_str(&self.detail).ok()?;
+        let StoredDetail { detail, required } = serde_json::from_str(&self.detail).ok()?;
+        let Entitlements { roles, groups, scopes } = detail.standing;
         let principal = self.principal.clone();
         let sign_in = match self.sign_in.strip_prefix("token:") {
             Some(id) => SignIn::Token(id.parse().ok()?),
             None => serde_json::from_value(self.sign_in.clone().into()).ok()?,
         };
         let (tenant, request_id) = (self.tenant.clone(), self.request_id.clone());
-        Some(Caller { principal, tenant, roles, groups, sign_in, scopes, request_id })
+        let caller = Caller { principal, tenant, roles, groups, sign_in, scopes, request_id };
+        Some(match required {
+            Some(required) => caller.requiring(required),
+            None => caller,
+        })
     }
 
     /// Returns the event in a form that every database can store.
@@ -137,6 +146,15 @@ pub struct Detail {
     pub standing: Entitlements,
 }
 
+#[derive(Serialize, Deserialize)]
+struct StoredDetail {
+    #[serde(flatten)]
+    detail: Detail,
+    /// See [`Caller::required_memberships`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    required: Option<Vec<Memberships>>,
+}
+
 impl fmt::Display for Detail {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?)
@@ -157,8 +175,8 @@ pub struct Entitlements {
 
 impl From<&Caller> for Entitlements {
     fn from(caller: &Caller) -> Self {
-        let Caller { roles, groups, scopes, .. } = caller.clone();
-        Self { roles, groups, scopes }
+        let Memberships { roles, groups } = caller.memberships();
+        Self { roles, groups, scopes: caller.scopes.clone() }
     }
 }
 

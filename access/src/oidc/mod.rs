@@ -9,6 +9,7 @@ mod claims;
 mod device;
 mod error;
 mod http;
+mod issued;
 mod metadata;
 mod settings;
 #[cfg(test)]
@@ -26,6 +27,7 @@ pub use crate::network::{AddressPolicy, AddressRange, RefusedUrl};
 pub use browser::{BROWSER_DEADLINE, BrowserSignIn, Callback};
 pub use device::{DevicePoll, DeviceSignIn};
 pub use error::{ProviderError, SignInError, TokenRefusal};
+pub use issued::issued_at;
 pub use settings::{
     CLOCK_SKEW, ClaimNames, ClientAuthentication, KEY_REFRESH_INTERVAL, MAX_CLOCK_SKEW, Settings,
     SettingsError,

@@ -18,7 +18,7 @@ mod sets;
 mod tests;
 mod verdict_cache;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::{fmt, thread};
 
 use cedar_policy::Authorizer;
@@ -151,7 +151,22 @@ impl PolicyEvaluator {
         if new.is_empty() { Ok(()) } else { Err(documents::invalid(new)) }
     }
 
+    /// Decides whether a caller may perform an action. A narrowed token may only if its owner may, too.
     pub fn decide(&self, caller: &Caller, action: Action, resource: &Resource<'_>) -> Decision {
+        let Some(required) = caller.required_memberships() else {
+            return self.decide_for(caller, action, resource);
+        };
+        let mut decision = Decision::denied(action, Reason::Failed);
+        for memberships in required {
+            decision = self.decide_for(&caller.with_memberships(memberships), action, resource);
+            if !decision.allowed {
+                break;
+            }
+        }
+        decision
+    }
+
+    fn decide_for(&self, caller: &Caller, action: Action, resource: &Resource<'_>) -> Decision {
         if let Some(reason) = refusal(caller, action, resource.kind()) {
             return Decision::denied(action, reason);
         }
@@ -187,6 +202,28 @@ impl PolicyEvaluator {
     /// Returns the repositories for which [`Self::decide`] allows the action. Each layer of policies decides only once
     /// for all repositories that it cannot distinguish.
     pub fn visible<'a>(
+        &self,
+        caller: &Caller,
+        action: Action,
+        repositories: impl IntoIterator<Item = RepositoryAttributes<'a>>,
+    ) -> VisibleRepositories {
+        let Some(required) = caller.required_memberships() else {
+            return self.visible_for(caller, action, repositories);
+        };
+        let mut left: Vec<_> = repositories.into_iter().collect();
+        let mut visible = VisibleRepositories::default();
+        for memberships in required {
+            let caller = caller.with_memberships(memberships);
+            let found = self.visible_for(&caller, action, left.iter().copied());
+            let ids: HashSet<Uuid> = found.ids.iter().copied().collect();
+            left.retain(|repository| ids.contains(&repository.id));
+            visible.ids = found.ids;
+            visible.report(found.errors);
+        }
+        visible
+    }
+
+    fn visible_for<'a>(
         &self,
         caller: &Caller,
         action: Action,

@@ -4,8 +4,6 @@
 //! While the catalog is unavailable, searches use cached permissions. The checks in this module
 //! fail instead.
 
-use std::time::Instant;
-
 use aeterna_access::audit::Digest;
 use aeterna_access::policy::{RepositoryAttributes, Resource};
 use aeterna_access::{Action, Caller, SignIn};
@@ -14,19 +12,18 @@ use aeterna_repo::Repository;
 use aeterna_repo::catalog::CatalogError;
 use aeterna_repo::collection::{is_of_issues, tenant_of};
 use serde::{Deserialize, Serialize};
-use time::{Duration, OffsetDateTime};
+use time::OffsetDateTime;
 
+use super::callers::{Credential, Ended};
+use super::credential_cache::Freshness;
 use super::policies::LoadError;
 use super::readers::may_find;
 use super::{Access, Control, attributes_of};
 
-/// Alerts are paused this long after their owner's last sign-in, because identity providers do not
-/// report removed accounts.
-const SIGN_IN_LIFETIME: Duration = Duration::days(30);
-
 const TOKEN_ENDED: &str = "the token that created the alert was revoked or has expired";
 const ADMINISTRATOR_REPLACED: &str = "the administrator token that created the alert was replaced";
-const SIGN_IN_EXPIRED: &str = "the alert's owner has not signed in for 30 days";
+const SIGN_IN_EXPIRED: &str = "the alert's owner has not signed in within `access.sign_in_days`";
+const SIGNED_OUT: &str = "an administrator signed the alert's owner out";
 const SIGN_IN_UNKNOWN: &str = "the server no longer accepts the sign-in that created the alert";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +44,7 @@ pub enum PermissionsUnavailable {
 
 /// The sign-in that created an alert. It holds no secret.
 #[derive(Serialize, Deserialize)]
-struct Credential {
+struct AlertCredential {
     caller: Caller,
     /// Fingerprint of the administrator token, if the caller signed in with that token.
     administrator: Option<Digest>,
@@ -60,8 +57,8 @@ impl Access {
     pub fn alert_credential(&self, caller: &Caller) -> String {
         let control =
             self.control.as_ref().filter(|_| caller.sign_in == SignIn::AdministratorToken);
-        let credential = Credential {
-            caller: caller.clone().in_request(""),
+        let credential = AlertCredential {
+            caller: caller.with_memberships(caller.memberships()).in_request(""),
             administrator: control.and_then(Control::administrator),
             created_at: OffsetDateTime::now_utc(),
         };
@@ -75,28 +72,22 @@ impl Access {
         &self,
         credential: &str,
     ) -> Result<Result<Caller, &'static str>, PermissionsUnavailable> {
-        let Ok(Credential { caller, administrator, created_at }) = serde_json::from_str(credential)
+        let Ok(AlertCredential { caller, administrator, created_at }) =
+            serde_json::from_str(credential)
         else {
             return Ok(Err(SIGN_IN_UNKNOWN));
         };
         let Some(control) = &self.control else { return Ok(Ok(caller)) };
-        let (catalog, now) = (self.manager.catalog(), OffsetDateTime::now_utc());
-        Ok(match caller.sign_in {
-            SignIn::Token(id) => {
-                let is_valid = catalog.token(id).await?.is_some_and(|token| token.is_valid(now));
-                is_valid.then_some(caller).ok_or(TOKEN_ENDED)
-            }
-            SignIn::AdministratorToken => {
-                let is_same = administrator.is_some() && administrator == control.administrator();
-                is_same.then_some(caller).ok_or(ADMINISTRATOR_REPLACED)
-            }
-            SignIn::OpenId if control.methods.provider.is_some() => {
-                let last = catalog.last_sign_in(&caller.tenant, &caller.principal).await?;
-                let (caller, at) = last.unwrap_or((caller, created_at));
-                (now - at < SIGN_IN_LIFETIME).then_some(caller).ok_or(SIGN_IN_EXPIRED)
-            }
-            SignIn::OpenId | SignIn::Local | SignIn::Node => Err(SIGN_IN_UNKNOWN),
-        })
+        let stored = Credential::Stored { caller: &caller, administrator, since: Some(created_at) };
+        let owner =
+            control.current_caller(self.manager.catalog(), stored, Freshness::Current).await?;
+        Ok(owner.map_err(|ended| match ended {
+            Ended::Token => TOKEN_ENDED,
+            Ended::AdministratorReplaced => ADMINISTRATOR_REPLACED,
+            Ended::Inactive => SIGN_IN_EXPIRED,
+            Ended::SignedOut => SIGNED_OUT,
+            Ended::Method => SIGN_IN_UNKNOWN,
+        }))
     }
 
     /// Decides whether the owner of an alert may see a repository, by the current permissions. The
@@ -184,26 +175,5 @@ impl Access {
         }
         may_find(readers.as_deref(), caller, repository.id)
             && self.allows(caller, Action::SearchRepository, &Resource::Repository(attributes))
-    }
-
-    /// Records the roles and groups of an OpenID Connect sign-in in the catalog, for
-    /// [`Self::alert_owner`]. The write runs in the background, and is skipped if this node has
-    /// recently recorded the same values.
-    pub(super) fn note_sign_in(&self, control: &Control, caller: &Caller) {
-        let person = (caller.tenant.clone(), caller.principal.clone());
-        if caller.sign_in != SignIn::OpenId
-            || control.people.recent(&person).as_ref() == Some(caller)
-        {
-            return;
-        }
-        control.people.keep(person.clone(), caller.clone(), Instant::now());
-        let (catalog, people) = (self.manager.catalog().clone(), control.people.clone());
-        let caller = caller.clone();
-        tokio::spawn(async move {
-            if let Err(error) = catalog.record_sign_in(&caller).await {
-                tracing::warn!(%error, "cannot record a sign-in for alerts; the next request tries again");
-                people.forget(&person);
-            }
-        });
     }
 }

@@ -6,6 +6,7 @@
 mod accounts;
 mod administrator;
 mod alert_owners;
+mod callers;
 mod credential_cache;
 mod documents;
 pub mod identities;
@@ -24,6 +25,7 @@ use std::time::{Duration, Instant};
 
 use aeterna_access::audit::{AuditEvent, Digest, Object};
 use aeterna_access::policy::{Decision, RepositoryAttributes, Resource};
+use aeterna_access::session::Session;
 use aeterna_access::{Action, Caller, SignIn};
 use aeterna_index::RepositoryId;
 use aeterna_index::query::About;
@@ -35,6 +37,7 @@ use time::OffsetDateTime;
 
 use self::accounts::VisibleAccounts;
 pub use self::alert_owners::{Permission, PermissionsUnavailable};
+use self::callers::Callers;
 use self::credential_cache::CredentialCache;
 use self::limits::Limits;
 pub use self::limits::{Exceeded, InProgress};
@@ -43,8 +46,8 @@ pub use self::policies::{PolicyChange, PolicyChangeError};
 use self::readers::{ForgeReaders, may_find};
 pub use self::replay::Preview;
 pub use self::settings::AccessError;
-pub use self::sign_in::SignInFailure;
 use self::sign_in::SignInMethods;
+pub use self::sign_in::{SignInFailure, encode_caller};
 use self::visible::VisibleSets;
 pub use self::visible::attributes_of;
 use crate::config::suggestion;
@@ -64,10 +67,9 @@ struct Control {
     visible: VisibleSets,
     visible_accounts: VisibleAccounts,
     limits: Limits,
-    /// Callers of browser sessions, by the hash of their cookie.
-    sessions: CredentialCache<Digest, Caller>,
-    /// Sign-ins at the identity provider that this node has recorded, by tenant and principal.
-    people: Arc<CredentialCache<(String, String), Caller>>,
+    /// Sessions by the hash of their cookie, for outages of the catalog.
+    sessions: CredentialCache<Digest, Session>,
+    callers: Callers,
     /// Days to keep audit records; 0 keeps them forever.
     audit_days: u64,
 }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
 use aeterna_access::action::ResourceKind;
-use aeterna_access::audit::{AuditEvent, Chain, Entitlements};
+use aeterna_access::audit::{AuditEvent, Chain};
 use aeterna_access::policy::{
     PermissionChange, PolicyError, PolicyEvaluator, RequestAttributes, Resource, host_of,
 };
@@ -147,7 +147,7 @@ async fn events(
 /// Returns the fields of an event that can influence the decision, as a key for grouping equivalent events.
 fn kind_of(event: &AuditEvent) -> [String; 6] {
     let AuditEvent { tenant, principal, sign_in, action, resource, detail, .. } = event;
-    let standing = event.caller().map(|caller| Entitlements::from(&caller).to_string());
+    let standing = event.caller().map(|caller| format!("{:?}", caller.in_request("")));
     // A decision about a tenant or the cluster does not depend on the resource's name.
     let ignores_resource = action.parse().is_ok_and(|action: Action| {
         matches!(action.resource(), ResourceKind::Tenant | ResourceKind::Cluster)

@@ -1,30 +1,41 @@
 //! Browser sessions. They are stored in the catalog, so they are valid on every node.
 
 use std::sync::Arc;
-use std::time::Instant;
 
-use aeterna_access::audit::Digest;
+use aeterna_access::oidc::{SignedIn, issued_at};
 use aeterna_access::session::Session;
 use aeterna_access::token::Secret;
 use aeterna_access::{Caller, SignIn};
-use aeterna_repo::catalog::{Catalog, CatalogError};
+use aeterna_repo::catalog::CatalogError;
 use time::OffsetDateTime;
 
-use super::{Access, Control, SignInFailure};
+use super::callers::Credential;
+use super::credential_cache::Freshness;
+use super::{Access, SignInFailure};
 
 /// Prefix that distinguishes session tokens of the command line from other tokens.
 pub(super) const SESSION_PREFIX: &str = "aes_";
 
 impl Access {
-    /// Creates a session for a caller who has just signed in, and returns the cookie's value.
+    /// Creates a session for a caller who has just signed in with a token, and returns the cookie's value.
     pub async fn begin_session(&self, caller: &Caller) -> Result<Secret, SignInFailure> {
         let control = self.control.as_ref().ok_or(SignInFailure::Invalid)?;
         let administrator = match caller.sign_in {
             SignIn::AdministratorToken => control.administrator(),
             _ => None,
         };
-        let session = Session::new(caller.clone(), administrator, OffsetDateTime::now_utc());
-        self.store_session(&session).await
+        let caller = caller.with_memberships(caller.memberships());
+        self.store_session(&Session::new(caller, administrator, OffsetDateTime::now_utc())).await
+    }
+
+    /// Creates a session for a person who has just signed in at the identity provider, and returns
+    /// the cookie's value.
+    pub async fn begin_provider_session(
+        &self,
+        SignedIn { caller, tokens }: &SignedIn,
+    ) -> Result<Secret, SignInFailure> {
+        self.record_sign_in(caller, issued_at(tokens.id_token.expose())).await?;
+        self.store_session(&Session::new(caller.clone(), None, OffsetDateTime::now_utc())).await
     }
 
     /// Creates a session for the command line, and returns its token. This is needed for providers
@@ -34,10 +45,22 @@ impl Access {
         caller: &Caller,
         expires_at: OffsetDateTime,
     ) -> Result<Secret, SignInFailure> {
-        let session = Session::new(caller.clone(), None, OffsetDateTime::now_utc());
+        let now = OffsetDateTime::now_utc();
+        self.record_sign_in(caller, now.truncate_to_second()).await?;
+        let session = Session::new(caller.clone(), None, now);
         let expires_at = expires_at.min(session.expires_at);
         let key = self.store_session(&Session { expires_at, ..session }).await?;
         Ok(Secret::new(format!("{SESSION_PREFIX}{}", key.expose())))
+    }
+
+    async fn record_sign_in(
+        &self,
+        caller: &Caller,
+        issued_at: OffsetDateTime,
+    ) -> Result<(), SignInFailure> {
+        let control = self.control.as_ref().ok_or(SignInFailure::Invalid)?;
+        let recorded = control.callers.record(self.manager.catalog(), caller, issued_at).await;
+        recorded.map_err(|error| unavailable(&error))
     }
 
     async fn store_session(&self, session: &Session) -> Result<Secret, SignInFailure> {
@@ -45,10 +68,6 @@ impl Access {
             tracing::error!(%error, "cannot begin a session");
             SignInFailure::Unavailable
         })?;
-        if session.caller.sign_in == SignIn::OpenId {
-            let recorded = self.manager.catalog().record_sign_in(&session.caller).await;
-            recorded.map_err(|error| unavailable(&error))?;
-        }
         let stored = self.manager.catalog().insert_session(hash, session).await;
         stored.map_err(|error| unavailable(&error))?;
         Ok(cookie)
@@ -63,20 +82,21 @@ impl Access {
             return Ok(Arc::new(Caller::local().in_request(request_id)));
         };
         let hash = Session::hash(cookie.ok_or(SignInFailure::Missing)?);
-        let asked = Instant::now();
-        let caller = match control.confirm(self.manager.catalog(), hash).await {
-            Ok(Some(caller)) => {
-                control.sessions.keep(hash, caller.clone(), asked);
-                caller
-            }
-            Ok(None) => {
-                control.sessions.forget(&hash);
-                return Err(SignInFailure::Invalid);
-            }
+        let catalog = self.manager.catalog();
+        let read = control.sessions.read(hash, Freshness::Current, catalog.session(hash)).await;
+        let (session, freshness) = match read {
+            Ok(session) => (session, Freshness::Recent),
             Err(error) => {
-                control.sessions.get_during_outage(&hash).ok_or_else(|| unavailable(&error))?
+                let kept = control.sessions.get_during_outage(&hash);
+                (Some(kept.ok_or_else(|| unavailable(&error))?), Freshness::Outage(error))
             }
         };
+        let session = session.filter(|session| session.expires_at > OffsetDateTime::now_utc());
+        let Session { caller, administrator, .. } = session.ok_or(SignInFailure::Invalid)?;
+        let stored = Credential::Stored { caller: &caller, administrator, since: None };
+        let current = control.current_caller(catalog, stored, freshness).await;
+        let caller =
+            current.map_err(|error| unavailable(&error))?.map_err(|_| SignInFailure::Invalid)?;
         Ok(Arc::new(caller.in_request(request_id)))
     }
 
@@ -89,33 +109,6 @@ impl Access {
             control.sessions.forget(&hash);
         }
         Ok(())
-    }
-}
-
-impl Control {
-    pub(super) fn administrator(&self) -> Option<Digest> {
-        self.methods.administrator.as_ref()?.token().map(|token| token.fingerprint())
-    }
-
-    /// Returns the session's caller if the credential that created the session is still valid.
-    async fn confirm(
-        &self,
-        catalog: &Catalog,
-        hash: Digest,
-    ) -> Result<Option<Caller>, CatalogError> {
-        let Some(session) = catalog.session(hash).await? else { return Ok(None) };
-        let is_valid = match session.caller.sign_in {
-            SignIn::Token(id) => {
-                let token = catalog.token(id).await?;
-                token.is_some_and(|token| token.is_valid(OffsetDateTime::now_utc()))
-            }
-            SignIn::AdministratorToken => {
-                session.administrator.is_some() && session.administrator == self.administrator()
-            }
-            SignIn::OpenId => self.methods.provider.is_some(),
-            SignIn::Local | SignIn::Node => false,
-        };
-        Ok(is_valid.then_some(session.caller))
     }
 }
 

@@ -11,6 +11,7 @@ use aeterna_repo::RepoManager;
 
 use super::accounts::VisibleAccounts;
 use super::administrator::AdministratorFile;
+use super::callers::Callers;
 use super::credential_cache::CredentialCache;
 use super::limits::Limits;
 use super::policies::{LoadError, Policies, PolicySource};
@@ -52,7 +53,10 @@ impl Access {
         }
         let administrator =
             config.administrator_token_file.0.as_deref().map(AdministratorFile::open);
-        let methods = SignInMethods::new(administrator.transpose()?, provider(config)?);
+        let methods = SignInMethods {
+            administrator: administrator.transpose()?,
+            provider: provider(config)?,
+        };
         let source = match &config.policies.0 {
             Some(path) => PolicySource::Path(PathBuf::from(path)),
             None => PolicySource::Catalog,
@@ -77,7 +81,7 @@ impl Access {
             visible_accounts: VisibleAccounts::default(),
             limits: Limits::new(config),
             sessions: CredentialCache::default(),
-            people: Arc::default(),
+            callers: Callers::new(config.sign_in_days),
             audit_days: config.audit_days,
         };
         Ok(Arc::new(Self { manager, control: Some(control) }))

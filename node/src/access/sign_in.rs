@@ -1,27 +1,28 @@
 //! Identifies callers by the bearer tokens of their requests.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use aeterna_access::caller::{ADMINISTRATOR, DEFAULT_TENANT, DEVELOPER, LEAD, OPERATOR};
 use aeterna_access::oidc::{self, Provider};
 use aeterna_access::token::{PresentedToken, TOKEN_PREFIX, TokenRecord};
 use aeterna_access::{Caller, SignIn};
-use aeterna_repo::catalog::{Catalog, CatalogError};
+use aeterna_repo::catalog::{Catalog, CatalogError, SignedOut};
+use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use tokio::time::sleep;
 use tonic::Status;
 use uuid::Uuid;
 
-use super::Access;
 use super::administrator::AdministratorFile;
-use super::credential_cache::{CONFIRMED_FOR, CredentialCache};
+use super::callers::{Credential, is_signed_out};
+use super::credential_cache::{CONFIRMED_FOR, Freshness};
 use super::sessions::SESSION_PREFIX;
+use super::{Access, Control};
+use crate::api::json;
 
 pub struct SignInMethods {
     pub administrator: Option<AdministratorFile>,
     pub provider: Option<Provider>,
-    remembered: CredentialCache<Uuid, TokenRecord>,
 }
 
 /// Reasons why a request has no caller. Clients do not learn why a token is invalid; the log has
@@ -37,65 +38,65 @@ pub enum SignInFailure {
     Unavailable,
 }
 
-impl SignInMethods {
-    pub fn new(administrator: Option<AdministratorFile>, provider: Option<Provider>) -> Self {
-        Self { administrator, provider, remembered: CredentialCache::default() }
-    }
+/// A caller in a message between nodes.
+#[derive(Serialize, Deserialize)]
+struct SentCaller {
+    /// For a narrowed token, its owner. Earlier releases read only this, and with the token's own
+    /// groups they would miss a `forbid` that applies to the owner.
+    #[serde(flatten)]
+    caller: Caller,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    narrowed: Option<Caller>,
+}
 
+/// Encodes a caller for [`Access::decode_caller`] on another node.
+pub fn encode_caller(caller: &Caller) -> Vec<u8> {
+    let Some(required) = caller.required_memberships() else { return json(caller) };
+    let owner = caller.with_memberships(required.into_iter().next().unwrap_or_default());
+    json(&SentCaller { caller: owner, narrowed: Some(caller.clone()) })
+}
+
+impl Control {
     async fn sign_in(&self, catalog: &Catalog, token: &str) -> Result<Caller, SignInFailure> {
-        let configured = self.administrator.as_ref().and_then(AdministratorFile::token);
+        let configured = self.methods.administrator.as_ref().and_then(AdministratorFile::token);
         if configured.is_some_and(|administrator| administrator.matches(token)) {
             return Ok(administrator());
         }
         if token.starts_with(TOKEN_PREFIX) {
-            return self.by_token(catalog, token).await;
+            let presented = PresentedToken::parse(token).map_err(|error| {
+                tracing::info!(%error, "an API token is refused");
+                SignInFailure::Invalid
+            })?;
+            return self.accept(catalog, Credential::ApiToken(&presented)).await;
         }
-        let Some(provider) = &self.provider else { return Err(SignInFailure::Invalid) };
-        provider.sign_in(token).await.map_err(|error| {
+        let Some(provider) = &self.methods.provider else { return Err(SignInFailure::Invalid) };
+        let caller = provider.sign_in(token).await.map_err(|error| {
             tracing::info!(%error, "a token of the identity provider is refused");
             match error {
                 oidc::SignInError::Provider(_) => SignInFailure::Unavailable,
                 _ => SignInFailure::Invalid,
             }
-        })
+        })?;
+        let issued_at = oidc::issued_at(token);
+        self.accept(catalog, Credential::ProviderToken { caller: &caller, issued_at }).await
     }
 
-    async fn by_token(&self, catalog: &Catalog, token: &str) -> Result<Caller, SignInFailure> {
-        let refused = |error: aeterna_access::token::TokenError| {
-            tracing::info!(%error, "an API token is refused");
-            SignInFailure::Invalid
-        };
-        let presented = PresentedToken::parse(token).map_err(refused)?;
-        let now = OffsetDateTime::now_utc();
-        if let Some(record) = self.remembered.confirmed(&presented.id()) {
-            return record.sign_in(&presented, now).map_err(refused);
-        }
-        let asked = Instant::now();
-        let record = match catalog.token(presented.id()).await {
-            Ok(Some(record)) => {
-                self.remembered.keep(record.id, record.clone(), asked);
-                record
+    async fn accept(
+        &self,
+        catalog: &Catalog,
+        credential: Credential<'_>,
+    ) -> Result<Caller, SignInFailure> {
+        match self.current_caller(catalog, credential, Freshness::Recent).await {
+            Ok(Ok(caller)) => Ok(caller),
+            Ok(Err(reason)) => {
+                tracing::info!(%reason, "a token is refused");
+                Err(SignInFailure::Invalid)
             }
-            Ok(None) => {
-                tracing::info!("an unknown API token is refused");
-                return Err(SignInFailure::Invalid);
-            }
-            Err(error) => self.remembered.get_during_outage(&presented.id()).ok_or_else(|| {
+            Err(error) => {
                 tracing::warn!(%error, "cannot verify an API token");
-                SignInFailure::Unavailable
-            })?,
-        };
-        let caller = record.sign_in(&presented, now).map_err(refused)?;
-        if record.last_use_to_store(now).is_some() {
-            let (catalog, record) = (catalog.clone(), record.clone());
-            // The request does not wait for this write.
-            tokio::spawn(async move {
-                if let Err(error) = catalog.note_token_use(&record, now).await {
-                    tracing::debug!(%error, "cannot record the use of a token");
-                }
-            });
+                Err(SignInFailure::Unavailable)
+            }
         }
-        Ok(caller)
     }
 }
 
@@ -113,11 +114,59 @@ fn administrator() -> Caller {
 }
 
 impl Access {
-    /// Revokes an API token of a tenant. When this returns, no node accepts the token any more.
+    /// Revokes an API token of a tenant, and those made with it. When this returns, no node accepts
+    /// them any more.
     pub async fn revoke_token(&self, tenant: &str, id: Uuid) -> Result<(), CatalogError> {
         self.manager.catalog().revoke_token(tenant, id).await?;
         sleep(CONFIRMED_FOR).await;
         Ok(())
+    }
+
+    /// Ends a principal's sessions, tokens and alerts, and the provider's tokens issued until now.
+    /// When this returns, no node accepts them any more.
+    pub async fn sign_out(
+        &self,
+        principal: (&str, &str),
+        by: &Caller,
+    ) -> Result<SignedOut, CatalogError> {
+        let (catalog, at) = (self.manager.catalog(), OffsetDateTime::now_utc());
+        let reason = format!("{} signed the alert's owner out", by.principal);
+        let mut ended = catalog.sign_out(principal, at, &reason).await?;
+        sleep(CONFIRMED_FOR).await;
+        // Until now, nodes have accepted cached credentials, which may have created further ones.
+        let late = catalog.sign_out(principal, at, &reason).await?;
+        if late != SignedOut::default() {
+            sleep(CONFIRMED_FOR).await;
+        }
+        ended.sessions += late.sessions;
+        ended.tokens += late.tokens;
+        ended.alerts += late.alerts;
+        Ok(ended)
+    }
+
+    /// Returns whether an administrator has signed a person out since the provider issued a token.
+    pub async fn is_signed_out(&self, person: &Caller, id_token: &str) -> bool {
+        let Some(control) = &self.control else { return false };
+        match control.callers.person(self.manager.catalog(), person, Freshness::Recent).await {
+            Ok(known) => {
+                known.is_some_and(|known| is_signed_out(&known, oidc::issued_at(id_token)))
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot look up a sign-out; the provider's answer decides");
+                false
+            }
+        }
+    }
+
+    /// Returns a token as it is in effect, and whether it is refused although it has not ended.
+    pub async fn effective_token(
+        &self,
+        stored: TokenRecord,
+    ) -> Result<(TokenRecord, bool), CatalogError> {
+        match &self.control {
+            Some(control) => control.effective_token(self.manager.catalog(), stored).await,
+            None => Ok((stored, false)),
+        }
     }
 
     pub fn provider(&self) -> Option<&Provider> {
@@ -136,9 +185,7 @@ impl Access {
                 if let Some(key) = token.strip_prefix(SESSION_PREFIX) {
                     return self.session(Some(key), request_id).await;
                 }
-                let caller = control.methods.sign_in(self.manager.catalog(), token).await?;
-                self.note_sign_in(control, &caller);
-                caller
+                control.sign_in(self.manager.catalog(), token).await?
             }
         };
         Ok(Arc::new(caller.in_request(request_id)))
@@ -154,9 +201,46 @@ impl Access {
                 ));
             }
             [] => Caller::local().in_request(request_id),
-            caller => serde_json::from_slice(caller)
+            caller => serde_json::from_slice::<SentCaller>(caller)
+                .map(|sent| sent.narrowed.unwrap_or(sent.caller))
                 .map_err(|_| Status::invalid_argument("the caller cannot be read"))?,
         };
         Ok(Arc::new(caller))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aeterna_access::Memberships;
+    use aeterna_access::token::{self, Lineage, NewToken, Origin, Ownership};
+
+    use super::*;
+
+    #[test]
+    fn earlier_releases_read_a_narrowed_token_as_its_owner() {
+        let groups = ["contractors", "web"].map(str::to_owned).into();
+        let owner = Caller { groups, sign_in: SignIn::OpenId, ..Caller::local() };
+        let new = NewToken {
+            tenant: owner.tenant.clone(),
+            principal: owner.principal.clone(),
+            description: String::new(),
+            roles: owner.roles.clone(),
+            groups: ["web".to_owned()].into(),
+            scopes: None,
+            created_by: owner.principal.clone(),
+            expires_at: None,
+        };
+        let (_, record) = token::create(new, OffsetDateTime::now_utc()).unwrap();
+        let granted = Memberships::default();
+        let ownership = Ownership::Own { narrows_roles: false, narrows_groups: true, granted };
+        let lineage = Lineage::new(vec![(record, Origin { made_with: None, ownership })]).unwrap();
+        let caller = lineage.caller(Some(&owner)).unwrap();
+
+        let sent = encode_caller(&caller);
+        let earlier: Caller = serde_json::from_slice(&sent).unwrap();
+        assert_eq!(earlier, Caller { sign_in: caller.sign_in, ..owner.clone() });
+        assert_eq!(serde_json::from_slice::<SentCaller>(&sent).unwrap().narrowed, Some(caller));
+        let received: SentCaller = serde_json::from_slice(&json(&owner)).unwrap();
+        assert_eq!((received.caller, received.narrowed), (owner, None));
     }
 }

@@ -18,7 +18,7 @@ pub struct Me {
     /// Name of the person or service.
     pub principal: String,
     pub tenant: String,
-    /// Roles of the caller, such as `developer`.
+    /// Roles of the caller, such as `developer`. A token has only those that its owner still has.
     pub roles: BTreeSet<String>,
     /// Groups of the caller, which policies can name.
     pub groups: BTreeSet<String>,
@@ -40,7 +40,7 @@ impl From<&Caller> for Me {
         Self {
             principal: caller.principal.clone(),
             tenant: caller.tenant.clone(),
-            roles: caller.roles.clone(),
+            roles: caller.memberships().roles,
             groups: caller.groups.clone(),
             scopes: caller.scopes.as_ref().map(names),
             sign_in: sign_in.to_owned(),
@@ -63,17 +63,19 @@ pub struct TokenRequest {
     /// Tenant of the token; default: the caller's. Any other tenant needs the administrator token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tenant: Option<String>,
-    /// Roles of the token; default: the caller's. Other roles need `ManageTokens`.
+    /// Roles of the token; default: the caller's, which the caller's own token then follows. Other roles need
+    /// `ManageTokens`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub roles: Option<BTreeSet<String>>,
-    /// Groups of the token; default: the caller's. Other groups need `ManageTokens`.
+    /// Groups of the token; default: the caller's, which the caller's own token then follows. Other groups need
+    /// `ManageTokens`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub groups: Option<BTreeSet<String>>,
     /// Scopes of the token: `search`, `repositories`, `administration`, `cluster`. Default:
     /// everything that the roles allow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scopes: Option<BTreeSet<String>>,
-    /// Days until the token expires; default: never.
+    /// Days until the token expires; default: never. It expires no later than the token that creates it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(minimum = 1, maximum = 36_500)]
     pub expires_in_days: Option<u32>,
@@ -99,8 +101,11 @@ pub struct Token {
     pub expires_at: Option<String>,
     /// Accurate to a minute; null if the token was never used.
     pub last_used_at: Option<String>,
-    /// Null unless the token was revoked.
+    /// Null unless the token, or one that it was made with, was revoked.
     pub revoked_at: Option<String>,
+    /// Whether the token is refused until its owner signs in at the identity provider again.
+    #[serde(default)]
+    pub suspended: bool,
 }
 
 impl From<TokenRecord> for Token {
@@ -117,8 +122,32 @@ impl From<TokenRecord> for Token {
             expires_at: record.expires_at.map(time_of),
             last_used_at: record.last_used_at.map(time_of),
             revoked_at: record.revoked_at.map(time_of),
+            suspended: false,
         }
     }
+}
+
+/// The principal whose sessions, tokens and alerts are ended.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct SignOutRequest {
+    /// Name of the person or service.
+    pub principal: String,
+    /// Tenant of the principal; default: the caller's. Any other tenant needs the administrator token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tenant: Option<String>,
+}
+
+/// The result of a sign-out.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SignOutCounts {
+    /// Number of sessions that were ended.
+    pub sessions: u64,
+    /// Number of tokens that were revoked.
+    pub tokens: u64,
+    /// Number of alerts that were paused.
+    pub alerts: u64,
 }
 
 /// A new token with its secret.

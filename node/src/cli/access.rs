@@ -17,7 +17,8 @@ use super::terminal::{print_headed_table, print_table, printable};
 use super::{CommandError, Exit};
 use crate::api::access::{
     AuditEntry, AuditList, AuditVerified, CheckRequest, Checked, CreatedToken, Policies,
-    PolicyChanged, PolicyRequest, PolicyVersionList, Token, TokenList, TokenRequest,
+    PolicyChanged, PolicyRequest, PolicyVersionList, SignOutCounts, SignOutRequest, Token,
+    TokenList, TokenRequest,
 };
 
 /// Page size of list requests.
@@ -92,6 +93,19 @@ pub async fn token(args: &TokenArgs) -> Result<Exit, CommandError> {
                 writeln!(io::stdout(), "revoked {}", printable(id.as_bytes()))?;
             }
         }
+        TokenCommand::RevokeAll { principal, tenant } => {
+            let request = SignOutRequest { principal: principal.clone(), tenant: tenant.clone() };
+            let ended: SignOutCounts = send(&client, Method::POST, &["sign-out"], &request).await?;
+            let SignOutCounts { sessions, tokens, alerts } = ended;
+            match args.json {
+                true => print_json(&ended)?,
+                false => writeln!(
+                    io::stdout(),
+                    "signed {} out; sessions ended: {sessions}, tokens revoked: {tokens}, alerts paused: {alerts}",
+                    printable(principal.as_bytes())
+                )?,
+            }
+        }
     }
     Ok(Exit::Success)
 }
@@ -114,6 +128,7 @@ async fn tokens(client: &Client, all: bool) -> Result<Vec<Token>, CommandError> 
 fn print_tokens(tokens: &[Token]) -> io::Result<()> {
     let state = |token: &Token| match (&token.revoked_at, &token.expires_at) {
         (Some(at), _) => format!("revoked {at}"),
+        (None, _) if token.suspended => "suspended until its owner signs in".to_owned(),
         (None, Some(at)) => format!("until {at}"),
         (None, None) => "does not expire".to_owned(),
     };

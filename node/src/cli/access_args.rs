@@ -19,7 +19,8 @@ pub struct LoginArgs {
 Examples:
   aeterna token create 'CI of payments' --scope search --days 90
   aeterna token create 'search bot' --principal bot --role developer
-  aeterna token revoke 0190a7f0-0000-7000-8000-000000000000"
+  aeterna token revoke 0190a7f0-0000-7000-8000-000000000000
+  aeterna token revoke-all ann"
 )]
 pub struct TokenArgs {
     #[command(subcommand)]
@@ -53,7 +54,7 @@ pub enum TokenCommand {
         /// everything that its roles allow.
         #[arg(long = "scope", value_name = "SCOPE")]
         scopes: Vec<String>,
-        /// Days until it expires. Default: never.
+        /// Days until it expires, at the latest with the token that creates it. Default: never.
         #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(1..=36_500))]
         days: Option<u32>,
     },
@@ -64,10 +65,18 @@ pub enum TokenCommand {
         #[arg(long)]
         all: bool,
     },
-    /// Revoke a token.
+    /// Revoke a token, and the tokens made with it.
     Revoke {
         /// Id of the token.
         id: String,
+    },
+    /// End all sessions, tokens and alerts of a person.
+    RevokeAll {
+        /// Name of the person.
+        principal: String,
+        /// Tenant of the person, if you use the administrator token. Default: yours.
+        #[arg(long, value_name = "NAME")]
+        tenant: Option<String>,
     },
 }
 

@@ -198,6 +198,9 @@ settings! {
     policies: OptionalText = OptionalText::default(), "access.policies", "AETERNA_POLICIES", None;
     /// Number of days that audit records are kept; 0 keeps them for ever.
     audit_days: u64 = 400, "access.audit_days", "AETERNA_AUDIT_DAYS", Some((0, 36_500));
+    /// Number of days that a person's own API tokens and alerts work after their last sign-in at the identity
+    /// provider; 0 is unlimited.
+    sign_in_days: u64 = 30, "access.sign_in_days", "AETERNA_SIGN_IN_DAYS", Some((0, 36_500));
     /// Maximum number of requests per second from one principal to this node, averaged over 10 seconds; further
     /// ones get status 429. 0 is unlimited. The administrator token has no limits.
     principal_requests_per_second: u64 = 100, "access.principal_requests_per_second", "AETERNA_PRINCIPAL_REQUESTS_PER_SECOND", Some((0, 1_000_000));

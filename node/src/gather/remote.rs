@@ -21,6 +21,7 @@ use super::part::{CancelOnDrop, MessageStream};
 use super::plan::Assignment;
 use super::shards::UnservedShard;
 use super::{Begin, GatherError, Message, PartFailure};
+use crate::access::encode_caller;
 use crate::api::json;
 use crate::api::problem::Refusal;
 use crate::cluster::Cluster;
@@ -132,7 +133,7 @@ fn message(
         request_id: ids.request,
         trace_id: ids.trace,
         tenant: caller.tenant.clone(),
-        caller: json(caller).into(),
+        caller: encode_caller(caller).into(),
         query: request.query.clone(),
         page_size: request.page_size as u64,
         context_lines: request.context_lines as u64,

@@ -132,6 +132,7 @@ const ROUTES: &[(&str, &str, Requirement)] = &[
     ("GET", "/api/v1/tokens", Requirement::For(Action::ManageOwnTokens)),
     ("POST", "/api/v1/tokens", Requirement::For(Action::ManageOwnTokens)),
     ("DELETE", "/api/v1/tokens/{id}", Requirement::For(Action::ManageOwnTokens)),
+    ("POST", "/api/v1/sign-out", Requirement::For(Action::ManageTokens)),
     ("GET", "/api/v1/connections", Requirement::For(Action::ManageConnections)),
     ("POST", "/api/v1/connections", Requirement::For(Action::ManageConnections)),
     ("GET", "/api/v1/connections/{id}", Requirement::For(Action::ManageConnections)),
@@ -304,7 +305,9 @@ pub async fn admit(
     if let (Some(action), Some(resource)) = (action, resource) {
         let is_allowed = state.access.allows(&by.caller, action, &resource);
         // The token handlers record the decision themselves, because only they know which token is affected.
-        let is_recorded_later = is_recorded || route.as_str().starts_with("/api/v1/tokens");
+        let is_recorded_later = is_recorded
+            || route.as_str().starts_with("/api/v1/tokens")
+            || route.as_str() == "/api/v1/sign-out";
         if !(is_allowed && is_recorded_later) {
             let mut object = Object::default();
             if state.access.records(&by.caller) {

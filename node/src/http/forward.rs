@@ -27,7 +27,7 @@ use super::AppState;
 use super::access::Authorized;
 use super::context::REQUEST_ID;
 use super::problem::Problem;
-use crate::api::json;
+use crate::access::encode_caller;
 use crate::api::repos::AddRequest;
 use crate::cluster::{Cluster, Location, REFRESH_TIMEOUT, map_version_of};
 use crate::gather::WITHOUT_ACCESS;
@@ -172,7 +172,7 @@ pub async fn forward(
         Ok(body) => body,
         Err(rejection) => return Ok(rejection.into_response()),
     };
-    let by = Bytes::from(json(caller));
+    let by = Bytes::from(encode_caller(caller));
     let started = Instant::now();
     let (mut place, mut tries) = (place, 0);
     while let Location::There { node, address, shard } = place {

@@ -132,6 +132,10 @@ pub async fn refresh(
 async fn renew(state: &AppState, session: &LoginSession) -> Result<Credential, Problem> {
     let tokens: Tokens = unpacked(session)?;
     let renewed = provider(state)?.refresh(&tokens).await.map_err(failed)?;
+    if state.access.is_signed_out(&renewed.caller, tokens.id_token.expose()).await {
+        let detail = "an administrator has signed you out; sign in again with `aeterna login`";
+        return Err(Problem::new(StatusCode::UNAUTHORIZED, "not-signed-in", detail));
+    }
     let mut credential = credential(&renewed.tokens);
     if credential.token == tokens.id_token.expose() {
         let expires_at = renewed.tokens.expires_at + CLOCK_SKEW;

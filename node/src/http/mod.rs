@@ -239,6 +239,7 @@ fn described(state: &Arc<AppState>) -> OpenApiRouter<Arc<AppState>> {
         .routes(routes!(tokens::me))
         .routes(routes!(tokens::list, tokens::create))
         .routes(routes!(tokens::revoke))
+        .routes(routes!(tokens::sign_out))
         .routes(routes!(policies::show, policies::replace))
         .routes(routes!(policies::versions))
         .routes(routes!(policies::check))

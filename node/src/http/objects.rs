@@ -37,6 +37,14 @@ pub struct Names {
     dry_run: bool,
 }
 
+impl Names {
+    /// Returns the tenant and the principal, by default the caller's.
+    fn principal_or<'a>(&'a self, caller: &'a Caller) -> (&'a str, &'a str) {
+        let tenant = self.tenant.as_deref().unwrap_or(&caller.tenant);
+        (tenant, self.principal.as_deref().unwrap_or(&caller.principal))
+    }
+}
+
 /// Reads the names in a request's body, and returns the request intact.
 pub async fn names(state: &AppState, request: Request) -> (Request, Result<Names, Problem>) {
     let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
@@ -61,7 +69,7 @@ pub async fn names(state: &AppState, request: Request) -> (Request, Result<Names
 
 /// Returns the name of a route's operation in the audit log. The action is not enough, since several routes share one.
 pub fn operation(method: &Method, route: &str) -> &'static str {
-    const NAMED: [&str; 14] = [
+    const NAMED: [&str; 15] = [
         "sync",
         "reindex",
         "archive",
@@ -76,6 +84,7 @@ pub fn operation(method: &Method, route: &str) -> &'static str {
         "move",
         "rebalance",
         "recover",
+        "sign-out",
     ];
     let last = route.rsplit('/').next().unwrap_or_default();
     let named = NAMED.into_iter().find(|name| *name == last);
@@ -111,10 +120,10 @@ pub async fn object(
             None => path(),
         },
         ("/api/v1/tokens", None) => {
-            let principal = names.principal.as_deref().unwrap_or(&caller.principal);
-            let tenant = names.tenant.as_deref().unwrap_or(&caller.tenant);
-            token(None, (tenant, principal), names.roles.as_ref().unwrap_or(&caller.roles))
+            let roles = names.roles.clone().unwrap_or_else(|| caller.memberships().roles);
+            token(None, names.principal_or(caller), &roles)
         }
+        ("/api/v1/sign-out", None) => sign_out(names.principal_or(caller)),
         ("/api/v1/tokens/{id}", Some(id)) => {
             match state.manager.catalog().token(Uuid::parse_str(id).unwrap_or_default()).await {
                 Ok(Some(record)) if record.tenant == caller.tenant => of_token(&record),
@@ -191,6 +200,10 @@ async fn repository(state: &AppState, caller: &Caller, url: &str, name: Option<S
             None => without_login(url).into(),
         },
     }
+}
+
+pub fn sign_out((tenant, principal): (&str, &str)) -> Object {
+    format!("sessions, tokens and alerts of {principal} in the tenant {tenant}").into()
 }
 
 pub fn of_token(record: &TokenRecord) -> Object {

@@ -1,11 +1,11 @@
-//! `/api/v1/me` and `/api/v1/tokens`.
+//! `/api/v1/me`, `/api/v1/tokens` and `/api/v1/sign-out`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aeterna_access::policy::Resource;
-use aeterna_access::token::{self, NewToken, NewTokenError};
-use aeterna_access::{Action, Caller, Scope, SignIn};
+use aeterna_access::token::{self, MAX_LINEAGE, NewToken, NewTokenError, Origin, Ownership};
+use aeterna_access::{Action, Caller, Memberships, Scope, SignIn};
 use aeterna_repo::ManagerError;
 use aeterna_repo::catalog::TokenFilter;
 use axum::Json;
@@ -22,7 +22,9 @@ use super::extract::{JsonBody, Parameters};
 use super::objects;
 use super::problem::Problem;
 use super::repos::{NoParameters, limit_of};
-use crate::api::access::{CreatedToken, Me, Token, TokenList, TokenRequest};
+use crate::api::access::{
+    CreatedToken, Me, SignOutCounts, SignOutRequest, Token, TokenList, TokenRequest,
+};
 use crate::api::problem::ProblemBody;
 
 const MAX_DAYS: u32 = 36_500;
@@ -87,7 +89,13 @@ pub async fn list(
     let more = found.len() > limit as usize;
     found.truncate(limit as usize);
     let next_cursor = found.last().filter(|_| more).map(|last| last.id.to_string());
-    Ok(Json(TokenList { tokens: found.into_iter().map(Token::from).collect(), next_cursor }))
+    let mut tokens = Vec::with_capacity(found.len());
+    for stored in found {
+        let effective = state.access.effective_token(stored).await;
+        let (record, suspended) = effective.map_err(ManagerError::from)?;
+        tokens.push(Token { suspended, ..record.into() });
+    }
+    Ok(Json(TokenList { tokens, next_cursor }))
 }
 
 fn id_of(text: &str) -> Result<Uuid, Problem> {
@@ -108,20 +116,23 @@ pub async fn create(
     Parameters(NoParameters {}): Parameters<NoParameters>,
     JsonBody(request): JsonBody<TokenRequest>,
 ) -> Result<(StatusCode, Json<CreatedToken>), Problem> {
-    if !state.access.is_on() {
-        let detail = "this server has no access control, and needs no tokens";
-        return Err(Problem::new(StatusCode::CONFLICT, "no-access-control", detail));
-    }
+    check_access_control(&state)?;
     let (caller, now) = (&by.caller, OffsetDateTime::now_utc());
-    let new = new_token(caller, request, now)?;
+    let named = (request.roles.is_some(), request.groups.is_some());
+    let mut new = new_token(caller, request, now)?;
     let is_elsewhere = new.tenant != caller.tenant && caller.sign_in != SignIn::AdministratorToken;
     if is_elsewhere || exceeds_caller(caller, &new) && !manages(&state, caller) {
         let object = objects::token(None, (&new.tenant, &new.principal), &new.roles);
         by.record(&state.access, Action::ManageTokens, &object, false).await?;
         return Err(forbidden(Action::ManageTokens));
     }
-    for role in new.roles.iter().filter(|role| !caller.roles.contains(*role)) {
+    for role in new.roles.difference(&caller.memberships().roles) {
         state.access.check_role(role).map_err(|detail| Problem::parameter("roles", detail))?;
+    }
+    let origin = origin_of(caller, &new, named);
+    if let Some(parent) = origin.made_with {
+        let latest = expiry_of_parent(&state, parent).await?;
+        new.expires_at = new.expires_at.into_iter().chain(latest).min();
     }
     let (secret, record) = token::create(new, now).map_err(|error| match error {
         NewTokenError::Randomness(_) => {
@@ -132,9 +143,51 @@ pub async fn create(
     })?;
     let object = objects::of_token(&record);
     by.record(&state.access, Action::ManageOwnTokens, &object, true).await?;
-    state.manager.catalog().insert_token(&record).await.map_err(ManagerError::from)?;
+    let inserted = state.manager.catalog().insert_token_from(&record, Some(&origin)).await;
+    inserted.map_err(ManagerError::from)?;
     let secret = secret.expose().to_owned();
     Ok((StatusCode::CREATED, Json(CreatedToken { secret, token: record.into() })))
+}
+
+fn check_access_control(state: &AppState) -> Result<(), Problem> {
+    if state.access.is_on() {
+        return Ok(());
+    }
+    let detail = "this server has no access control, and needs no tokens";
+    Err(Problem::new(StatusCode::CONFLICT, "no-access-control", detail))
+}
+
+/// The flags say whether the request named the token's roles and its groups.
+fn origin_of(
+    caller: &Caller,
+    new: &NewToken,
+    (narrows_roles, narrows_groups): (bool, bool),
+) -> Origin {
+    let made_with = match caller.sign_in {
+        SignIn::Token(id) => Some(id),
+        _ => None,
+    };
+    if new.principal != caller.principal || caller.sign_in == SignIn::AdministratorToken {
+        return Origin { made_with, ownership: Ownership::Issued };
+    }
+    let named = Memberships { roles: new.roles.clone(), groups: new.groups.clone() };
+    let granted = named.without(&caller.memberships());
+    Origin { made_with, ownership: Ownership::Own { narrows_roles, narrows_groups, granted } }
+}
+
+/// Returns the expiry of the token with which another is being created.
+async fn expiry_of_parent(state: &AppState, id: Uuid) -> Result<Option<OffsetDateTime>, Problem> {
+    let lineage = state.manager.catalog().token_lineage(id).await.map_err(ManagerError::from)?;
+    match lineage {
+        Some(lineage) if lineage.has_room() => Ok(lineage.token().expires_at),
+        _ => {
+            let detail = format!(
+                "at most {MAX_LINEAGE} tokens can be made one with the other; create this one with an earlier token, \
+                 or after `aeterna login`"
+            );
+            Err(Problem::new(StatusCode::BAD_REQUEST, "invalid-token", detail))
+        }
+    }
 }
 
 fn new_token(
@@ -155,7 +208,7 @@ fn new_token(
         tenant: request.tenant.unwrap_or_else(|| caller.tenant.clone()),
         principal: request.principal.unwrap_or_else(|| caller.principal.clone()),
         description: request.description,
-        roles: request.roles.unwrap_or_else(|| caller.roles.clone()),
+        roles: request.roles.unwrap_or_else(|| caller.memberships().roles),
         groups: request.groups.unwrap_or_else(|| caller.groups.clone()),
         // A restricted token must not create one with more permissions.
         scopes: scopes.transpose()?.or_else(|| caller.scopes.clone()),
@@ -171,19 +224,20 @@ fn scope(name: &str) -> Result<Scope, Problem> {
     })
 }
 
-/// Returns whether a new token would belong to another principal, or allow more than its creator may do.
+/// Returns whether a new token would belong to another principal, or have roles, groups or scopes that its
+/// creator lacks.
 fn exceeds_caller(caller: &Caller, new: &NewToken) -> bool {
     let exceeds = |scopes: &BTreeSet<Scope>| match &new.scopes {
         Some(new) => !new.is_subset(scopes),
         None => true,
     };
     new.principal != caller.principal
-        || !new.roles.is_subset(&caller.roles)
+        || !new.roles.is_subset(&caller.memberships().roles)
         || !new.groups.is_subset(&caller.groups)
         || caller.scopes.as_ref().is_some_and(exceeds)
 }
 
-/// Revokes a token: the next request with it is refused.
+/// Revokes a token and those made with it: the next request with any of them is refused.
 #[utoipa::path(delete, path = "/api/v1/tokens/{id}", tag = "access", operation_id = "revoke_token",
     params(("id" = String, Path, description = "Id of the token")), responses(
     (status = 204, description = "The token was revoked"),
@@ -210,6 +264,34 @@ pub async fn revoke(
     by.record(&state.access, Action::ManageOwnTokens, &object, true).await?;
     state.access.revoke_token(&caller.tenant, id).await.map_err(ManagerError::from)?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// Ends all sessions, tokens and alerts of a principal, on every node.
+#[utoipa::path(post, path = "/api/v1/sign-out", tag = "access", operation_id = "sign_out_principal", request_body = SignOutRequest, responses(
+    (status = 200, body = SignOutCounts),
+    (status = 400, body = ProblemBody, content_type = "application/problem+json"),
+    (status = 403, description = "The caller may not manage this tenant's tokens", body = ProblemBody, content_type = "application/problem+json"),
+))]
+pub async fn sign_out(
+    State(state): State<Arc<AppState>>,
+    by: Authorized,
+    Parameters(NoParameters {}): Parameters<NoParameters>,
+    JsonBody(request): JsonBody<SignOutRequest>,
+) -> Result<Json<SignOutCounts>, Problem> {
+    check_access_control(&state)?;
+    let caller = &by.caller;
+    let principal = (request.tenant.as_deref().unwrap_or(&caller.tenant), &*request.principal);
+    let is_allowed = principal.0 == caller.tenant || caller.sign_in == SignIn::AdministratorToken;
+    by.record(&state.access, Action::ManageTokens, &objects::sign_out(principal), is_allowed)
+        .await?;
+    if !is_allowed {
+        return Err(forbidden(Action::ManageTokens));
+    }
+    if request.principal.is_empty() {
+        return Err(Problem::parameter("principal", "`principal` is empty; name a person"));
+    }
+    let ended = state.access.sign_out(principal, caller).await.map_err(ManagerError::from)?;
+    Ok(Json(SignOutCounts { sessions: ended.sessions, tokens: ended.tokens, alerts: ended.alerts }))
 }
 
 #[cfg(test)]

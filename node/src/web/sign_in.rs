@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use aeterna_access::SignIn;
 use aeterna_access::oidc::{BrowserSignIn, Callback, SignInError};
+use aeterna_access::token::Secret;
 use askama::Template;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
@@ -109,18 +110,17 @@ pub async fn with_token(
     if !matches!(caller.sign_in, SignIn::Token(_) | SignIn::AdministratorToken) {
         return failed(&state, to, &SignInFailure::Invalid);
     }
-    begin(&state, &caller, to).await.unwrap_or_else(|failure| failed(&state, to, &failure))
+    begun(&state, state.access.begin_session(&caller).await, to)
 }
 
-async fn begin(
-    state: &AppState,
-    caller: &aeterna_access::Caller,
-    to: &str,
-) -> Result<Response, SignInFailure> {
-    let cookie = state.access.begin_session(caller).await?;
+fn begun(state: &AppState, cookie: Result<Secret, SignInFailure>, to: &str) -> Response {
+    let cookie = match cookie {
+        Ok(cookie) => cookie,
+        Err(failure) => return failed(state, to, &failure),
+    };
     let mut response = Redirect::to(to).into_response();
     cookies::keep_session(&state.config, response.headers_mut(), Some(cookie.expose()));
-    Ok(response)
+    response
 }
 
 fn failed(state: &AppState, to: &str, failure: &SignInFailure) -> Response {
@@ -185,9 +185,7 @@ pub async fn finish(
     };
     let to = local(&to);
     let mut response = match provider.finish_browser_sign_in(&sign_in, &callback).await {
-        Ok(signed_in) => begin(&state, &signed_in.caller, to)
-            .await
-            .unwrap_or_else(|failure| failed(&state, to, &failure)),
+        Ok(signed_in) => begun(&state, state.access.begin_provider_session(&signed_in).await, to),
         Err(error) => refused(&state, to, &error),
     };
     cookies::keep_sign_in(&state.config, response.headers_mut(), None);

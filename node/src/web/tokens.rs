@@ -34,6 +34,7 @@ impl From<Token> for TokenView {
     fn from(about: Token) -> Self {
         let state = match (&about.revoked_at, &about.expires_at) {
             (Some(at), _) => format!("revoked {}", text::time(at)),
+            (None, _) if about.suspended => "suspended until its owner signs in".to_owned(),
             (None, Some(at)) => format!("until {}", text::time(at)),
             (None, None) => "no end".to_owned(),
         };

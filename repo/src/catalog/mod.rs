@@ -43,6 +43,7 @@ mod shards;
 mod sole_server;
 mod stages;
 mod text;
+mod token_origins;
 mod tokens;
 mod usage;
 
@@ -71,6 +72,7 @@ pub use jobs::{Job, JobKind, QuietRepository};
 pub use nodes::{NodeReport, NodeRow, NodeStatus};
 pub(crate) use paging::PageFilter;
 pub use parts::PartLayout;
+pub use people::{Person, SignedOut};
 pub use policies::{PolicySet, PolicyVersion};
 pub use readers::{Readers, ReadersVersion};
 pub use repositories::{FetchedFacts, IndexedFacts, InsertOutcome, ListFilter, NewRepository};

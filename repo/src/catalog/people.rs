@@ -1,24 +1,85 @@
-//! The last sign-in of each person at the identity provider.
+//! The last sign-in of each person at the identity provider, and sign-outs by administrators.
 
 use aeterna_access::Caller;
+use serde_json::Value;
 use time::OffsetDateTime;
 
 use super::rows::unreadable;
-use super::{Catalog, CatalogError, now, on, time_of};
+use super::text::{check_text, shortened};
+use super::tokens::revoke_with_descendants;
+use super::{Catalog, CatalogError, in_transaction, millis, now, on, time_of};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Person {
+    /// The caller and the time of the last sign-in.
+    pub last_sign_in: Option<(Caller, OffsetDateTime)>,
+    /// When the identity provider issued the claims of the last sign-in, if that is known.
+    pub issued_at: Option<OffsetDateTime>,
+    /// When an administrator last signed the person out.
+    pub signed_out_at: Option<OffsetDateTime>,
+}
+
+/// Numbers of the sessions, tokens and alerts that a sign-out has ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SignedOut {
+    pub sessions: u64,
+    pub tokens: u64,
+    pub alerts: u64,
+}
+
+type PersonRow = (Option<String>, Option<i64>, Option<i64>, Option<i64>);
+
+fn caller_text(caller: &Caller) -> String {
+    // All map keys are strings, so JSON serialisation cannot fail.
+    serde_json::to_string(caller).unwrap_or_default()
+}
 
 impl Catalog {
+    /// Records a sign-in whose claims are current.
     pub async fn record_sign_in(&self, caller: &Caller) -> Result<(), CatalogError> {
-        // All map keys are strings, so JSON serialisation cannot fail.
-        let text = serde_json::to_string(caller).unwrap_or_default();
+        self.record_sign_in_issued(caller, OffsetDateTime::now_utc().truncate_to_second()).await
+    }
+
+    /// Records a sign-in, unless one with newer claims is recorded.
+    pub async fn record_sign_in_issued(
+        &self,
+        caller: &Caller,
+        issued_at: OffsetDateTime,
+    ) -> Result<(), CatalogError> {
         let stored = on!(self, pool => sqlx::query(
-            "INSERT INTO codesearch_people (tenant, principal, caller, signed_in_at) \
-             VALUES ($1, $2, $3, $4) ON CONFLICT (tenant, principal) \
-             DO UPDATE SET caller = excluded.caller, signed_in_at = excluded.signed_in_at",
+            "INSERT INTO codesearch_people (tenant, principal, caller, signed_in_at, issued_at) \
+             VALUES ($1, $2, $3, $4, $5) ON CONFLICT (tenant, principal) \
+             DO UPDATE SET caller = excluded.caller, signed_in_at = excluded.signed_in_at, \
+             issued_at = excluded.issued_at \
+             WHERE COALESCE(codesearch_people.issued_at, 0) <= excluded.issued_at",
         )
         .bind(&caller.tenant)
         .bind(&caller.principal)
-        .bind(&text)
+        .bind(caller_text(caller))
         .bind(now())
+        .bind(millis(issued_at))
+        .execute(pool)
+        .await
+        .map(drop));
+        stored.map_err(CatalogError::database("recording a sign-in"))
+    }
+
+    /// Records a past sign-in, unless the person has one.
+    pub(super) async fn record_first_sign_in(
+        &self,
+        caller: &Caller,
+        at: OffsetDateTime,
+    ) -> Result<(), CatalogError> {
+        let stored = on!(self, pool => sqlx::query(
+            "INSERT INTO codesearch_people (tenant, principal, caller, signed_in_at) \
+             VALUES ($1, $2, $3, $4) ON CONFLICT (tenant, principal) DO NOTHING",
+        )
+        .bind(&caller.tenant)
+        .bind(&caller.principal)
+        .bind(caller_text(caller))
+        .bind(millis(at))
         .execute(pool)
         .await
         .map(drop));
@@ -30,16 +91,99 @@ impl Catalog {
         tenant: &str,
         principal: &str,
     ) -> Result<Option<(Caller, OffsetDateTime)>, CatalogError> {
-        let row: Result<Option<(String, i64)>, _> = on!(self, pool => sqlx::query_as(
-            "SELECT caller, signed_in_at FROM codesearch_people WHERE tenant = $1 AND principal = $2",
+        Ok(self.person(tenant, principal).await?.last_sign_in)
+    }
+
+    pub async fn person(&self, tenant: &str, principal: &str) -> Result<Person, CatalogError> {
+        let row: Result<PersonRow, _> = on!(self, pool => sqlx::query_as(
+            "SELECT p.caller, p.signed_in_at, p.issued_at, o.signed_out_at FROM (SELECT 1 AS one) base \
+             LEFT JOIN codesearch_people p ON p.tenant = $1 AND p.principal = $2 \
+             LEFT JOIN codesearch_sign_outs o ON o.tenant = $1 AND o.principal = $2",
         )
         .bind(tenant)
         .bind(principal)
-        .fetch_optional(pool)
+        .fetch_one(pool)
         .await);
-        let row = row.map_err(CatalogError::database("reading a sign-in"))?;
-        let Some((caller, at)) = row else { return Ok(None) };
-        let caller = serde_json::from_str(&caller).map_err(|_| unreadable("a sign-in", "its JSON"));
-        Ok(Some((caller?, time_of(at))))
+        let (caller, signed_in_at, issued_at, signed_out_at) =
+            row.map_err(CatalogError::database("reading a sign-in"))?;
+        let caller = caller.map(|text| serde_json::from_str::<Caller>(&text)).transpose();
+        let caller = caller.map_err(|_| unreadable("a sign-in", "its JSON"))?;
+        Ok(Person {
+            last_sign_in: caller.zip(signed_in_at.map(time_of)),
+            issued_at: issued_at.map(time_of),
+            signed_out_at: signed_out_at.map(time_of),
+        })
+    }
+
+    /// Deletes a principal's sessions, revokes their tokens with all descendants, and pauses their alerts with
+    /// `reason`. `at` is stored as the time of the sign-out.
+    pub async fn sign_out(
+        &self,
+        (tenant, principal): (&str, &str),
+        at: OffsetDateTime,
+        reason: &str,
+    ) -> Result<SignedOut, CatalogError> {
+        check_text("the tenant", tenant)?;
+        check_text("the principal", principal)?;
+        let failed = || CatalogError::database("signing a principal out");
+        // Sessions have no column for their principal, but in every release their JSON starts with it.
+        let session_start = format!(
+            r#"{{"caller":{{"principal":{},"tenant":{},"#,
+            Value::from(principal),
+            Value::from(tenant)
+        );
+        Ok(in_transaction!(self, "signing a principal out", tx => {
+            sqlx::query(
+                "INSERT INTO codesearch_sign_outs (tenant, principal, signed_out_at) \
+                 VALUES ($1, $2, $3) ON CONFLICT (tenant, principal) \
+                 DO UPDATE SET signed_out_at = excluded.signed_out_at \
+                 WHERE codesearch_sign_outs.signed_out_at < excluded.signed_out_at",
+            )
+            .bind(tenant)
+            .bind(principal)
+            .bind(millis(at))
+            .execute(&mut *tx)
+            .await
+            .map_err(failed())?;
+            let sessions = sqlx::query(
+                "DELETE FROM codesearch_sessions WHERE SUBSTR(session, 1, LENGTH($1)) = $1",
+            )
+            .bind(&session_start)
+            .execute(&mut *tx)
+            .await
+            .map_err(failed())?
+            .rows_affected();
+            let tokens = sqlx::query(revoke_with_descendants!("tenant = $1 AND principal = $2"))
+                .bind(tenant)
+                .bind(principal)
+                .bind(now())
+                .execute(&mut *tx)
+                .await
+                .map_err(failed())?
+                .rows_affected();
+            let alerts = sqlx::query(
+                "UPDATE codesearch_alerts SET paused = TRUE, problem = $3 \
+                 WHERE tenant = $1 AND owner = $2 AND NOT paused",
+            )
+            .bind(tenant)
+            .bind(principal)
+            .bind(shortened(reason))
+            .execute(&mut *tx)
+            .await
+            .map_err(failed())?
+            .rows_affected();
+            sqlx::query(
+                "UPDATE codesearch_alert_deliveries SET state = 'cancelled', next_attempt_at = NULL, \
+                 last_error = 'the alert was paused' WHERE next_attempt_at IS NOT NULL \
+                 AND channel_id IN (SELECT c.id FROM codesearch_alert_channels c \
+                 JOIN codesearch_alerts a ON a.id = c.alert_id WHERE a.tenant = $1 AND a.owner = $2)",
+            )
+            .bind(tenant)
+            .bind(principal)
+            .execute(&mut *tx)
+            .await
+            .map_err(failed())?;
+            SignedOut { sessions, tokens, alerts }
+        }))
     }
 }

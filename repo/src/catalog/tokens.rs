@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use aeterna_access::Scope;
 use aeterna_access::audit::Digest;
-use aeterna_access::token::TokenRecord;
+use aeterna_access::token::{Origin, TokenRecord};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -30,9 +30,23 @@ pub struct TokenFilter {
 macro_rules! token_columns {
     () => {
         "id, tenant, principal, description, roles, groups, scopes, hash, created_at, created_by, \
-         expires_at, last_used_at, revoked_at"
+         expires_at, last_used_at, revoked_at, made_with, ownership"
     };
 }
+
+/// A statement that revokes, at the time `$3`, the tokens that match a condition, and all that descend from them.
+macro_rules! revoke_with_descendants {
+    ($condition:literal) => {
+        concat!(
+            "UPDATE codesearch_tokens SET revoked_at = $3 WHERE revoked_at IS NULL AND id IN (\
+             WITH RECURSIVE family (id) AS (SELECT id FROM codesearch_tokens WHERE ",
+            $condition,
+            " UNION SELECT t.id FROM codesearch_tokens t JOIN family f ON t.made_with = f.id) \
+             SELECT id FROM family)"
+        )
+    };
+}
+pub(super) use revoke_with_descendants;
 
 struct TokenRow {
     id: Uuid,
@@ -48,6 +62,8 @@ struct TokenRow {
     expires_at: Option<i64>,
     last_used_at: Option<i64>,
     revoked_at: Option<i64>,
+    made_with: Option<Uuid>,
+    ownership: Option<String>,
 }
 
 from_row!(TokenRow {
@@ -64,9 +80,18 @@ from_row!(TokenRow {
     expires_at,
     last_used_at,
     revoked_at,
+    made_with,
+    ownership,
 });
 
 impl TokenRow {
+    fn origin(&self) -> Result<Option<Origin>, CatalogError> {
+        let Some(text) = &self.ownership else { return Ok(None) };
+        let ownership =
+            serde_json::from_str(text).map_err(|_| unreadable("the owner of the token", text))?;
+        Ok(Some(Origin { made_with: self.made_with, ownership }))
+    }
+
     fn into_record(self) -> Result<TokenRecord, CatalogError> {
         let names = |text: &str| -> Result<BTreeSet<String>, CatalogError> {
             serde_json::from_str(text).map_err(|_| unreadable("the roles or groups", text))
@@ -94,15 +119,29 @@ impl TokenRow {
     }
 }
 
+pub(super) fn ownership_text(origin: &Origin) -> String {
+    // All map keys are strings, so JSON serialisation cannot fail.
+    serde_json::to_string(&origin.ownership).unwrap_or_default()
+}
+
 impl Catalog {
+    /// Adds a token whose origin is inferred when it is first used.
     pub async fn insert_token(&self, token: &TokenRecord) -> Result<(), CatalogError> {
+        self.insert_token_from(token, None).await
+    }
+
+    pub async fn insert_token_from(
+        &self,
+        token: &TokenRecord,
+        origin: Option<&Origin>,
+    ) -> Result<(), CatalogError> {
         check_text("the principal", &token.principal)?;
         check_text("the creator", &token.created_by)?;
         check_text("the description", &token.description)?;
         let scopes = token.scopes.as_ref();
         let inserted = on!(self, pool => sqlx::query(concat!(
             "INSERT INTO codesearch_tokens (", token_columns!(), ") \
-             VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)"
+             VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)"
         ))
         .bind(token.id)
         .bind(&token.tenant)
@@ -117,6 +156,8 @@ impl Catalog {
         .bind(token.expires_at.map(millis))
         .bind(token.last_used_at.map(millis))
         .bind(token.revoked_at.map(millis))
+        .bind(origin.and_then(|origin| origin.made_with))
+        .bind(origin.map(ownership_text))
         .execute(pool)
         .await
         .map(drop));
@@ -125,6 +166,13 @@ impl Catalog {
 
     /// Returns a token of any tenant, as the caller's tenant is not known yet.
     pub async fn token(&self, id: Uuid) -> Result<Option<TokenRecord>, CatalogError> {
+        Ok(self.token_and_origin(id).await?.map(|(token, _)| token))
+    }
+
+    pub(super) async fn token_and_origin(
+        &self,
+        id: Uuid,
+    ) -> Result<Option<(TokenRecord, Option<Origin>)>, CatalogError> {
         let row: Result<Option<TokenRow>, _> = on!(self, pool => sqlx::query_as(concat!(
             "SELECT ", token_columns!(), " FROM codesearch_tokens WHERE id = $1"
         ))
@@ -132,7 +180,9 @@ impl Catalog {
         .fetch_optional(pool)
         .await);
         let row = row.map_err(CatalogError::database("reading a token"))?;
-        row.map(TokenRow::into_record).transpose()
+        let Some(row) = row else { return Ok(None) };
+        let origin = row.origin()?;
+        Ok(Some((row.into_record()?, origin)))
     }
 
     /// Returns the tokens that match the filter, by descending id: newest first, if the ids are
@@ -154,21 +204,26 @@ impl Catalog {
         rows.into_iter().map(TokenRow::into_record).collect()
     }
 
-    /// Revokes a token and returns it, or `None` if the tenant has no such token. Revoking it again keeps the first
-    /// revocation time.
+    /// Revokes a token and those that descend from it. Returns the token, or `None` if the tenant has no such token.
+    /// Revoking it again keeps the first revocation time.
     pub async fn revoke_token(
         &self,
         tenant: &str,
         id: Uuid,
     ) -> Result<Option<TokenRecord>, CatalogError> {
         let row: Option<TokenRow> = in_transaction!(self, "revoking a token", tx => {
+            sqlx::query(revoke_with_descendants!("id = $1 AND tenant = $2"))
+                .bind(id)
+                .bind(tenant)
+                .bind(now())
+                .execute(&mut *tx)
+                .await
+                .map_err(CatalogError::database("revoking a token"))?;
             sqlx::query_as(concat!(
-                "UPDATE codesearch_tokens SET revoked_at = COALESCE(revoked_at, $3) \
-                 WHERE id = $1 AND tenant = $2 RETURNING ", token_columns!()
+                "SELECT ", token_columns!(), " FROM codesearch_tokens WHERE id = $1 AND tenant = $2"
             ))
             .bind(id)
             .bind(tenant)
-            .bind(now())
             .fetch_optional(&mut *tx)
             .await
             .map_err(CatalogError::database("revoking a token"))?

@@ -155,6 +155,7 @@ pub const OTHERS: &[(&str, &[&str])] = &[
             "GET /api/v1/tokens",
             "POST /api/v1/tokens",
             "DELETE /api/v1/tokens/{id}",
+            "POST /api/v1/sign-out",
         ],
     ),
     (

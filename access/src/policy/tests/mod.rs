@@ -6,6 +6,7 @@ mod decisions;
 mod defaults;
 mod documents;
 mod matrix;
+mod tokens;
 mod visible;
 
 use std::collections::BTreeMap;

@@ -68,7 +68,7 @@ fn condition() -> impl Strategy<Value = String> {
     })
 }
 
-fn policy() -> impl Strategy<Value = String> {
+pub(super) fn policy() -> impl Strategy<Value = String> {
     let effect = prop_oneof![3 => Just("permit"), 1 => Just("forbid")];
     let principal = select(vec![
         "principal",
@@ -101,7 +101,7 @@ fn policy() -> impl Strategy<Value = String> {
     )
 }
 
-fn caller() -> impl Strategy<Value = Caller> {
+pub(super) fn caller() -> impl Strategy<Value = Caller> {
     let sign_in = select(vec![SignIn::OpenId, SignIn::Token(Uuid::nil())]);
     let roles = subsequence(&ROLES[..], 0..=ROLES.len());
     let groups = subsequence(&GROUPS[..], 0..=GROUPS.len());
@@ -117,7 +117,7 @@ fn caller() -> impl Strategy<Value = Caller> {
 }
 
 /// Generates one to eight repositories with distinct ids.
-fn repositories() -> impl Strategy<Value = Vec<RepositoryAttributes<'static>>> {
+pub(super) fn repositories() -> impl Strategy<Value = Vec<RepositoryAttributes<'static>>> {
     let topics = select(TOPICS.iter().collect::<Vec<_>>());
     let texts = (select(vec!["", "main", "a secret"]), select(vec!["", "main"]));
     let repository = (select(&TENANTS[..]), select(&NAMES[..]), any::<[bool; 3]>(), topics, texts);
@@ -140,7 +140,7 @@ fn repositories() -> impl Strategy<Value = Vec<RepositoryAttributes<'static>>> {
 }
 
 /// Evaluates all policies at once with Cedar, on entities from JSON; a `forbid` that fails counts as forbidding.
-fn by_cedar(
+pub(super) fn by_cedar(
     policies: &PolicySet,
     caller: &Caller,
     action: Action,
