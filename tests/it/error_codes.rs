@@ -38,6 +38,7 @@ fn a_server_without_access_control_names_what_it_lacks() {
     let target = |path: &str| path.replace("NONE", NONE);
     let cases = vec![
         ("POST", target("/api/v1/tokens"), json!({"description": "x"}), 409, "no-access-control"),
+        ("POST", target("/api/v1/sign-out"), json!({"principal": "x"}), 409, "no-access-control"),
         ("POST", target("/api/v1/login"), Value::Null, 409, "no-identity-provider"),
         ("DELETE", target("/v1/policies/none"), Value::Null, 409, "policies-not-stored"),
         ("GET", target("/api/v1/cluster/nodes"), Value::Null, 404, "no-cluster"),

@@ -1,4 +1,7 @@
-//! Tests of mistyped and replaced tokens and secrets.
+//! Tests of tokens: their owners, and mistyped and replaced secrets.
+
+mod owners;
+mod provider;
 
 use crate::access::{ADMINISTRATOR, signed};
 use crate::harness::{Server, ServerOptions, run};

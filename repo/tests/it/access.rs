@@ -2,6 +2,7 @@
 //! the audit log, requests for repositories and sessions are in submodules.
 
 mod audit;
+mod owners;
 mod requests;
 mod sessions;
 
