@@ -217,8 +217,6 @@ pub fn root_cause<'e>(error: &'e (dyn Error + 'static)) -> &'e (dyn Error + 'sta
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use super::*;
     use crate::oidc::testing::FixedResolver;
 

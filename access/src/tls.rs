@@ -181,7 +181,6 @@ fn is_named_in_subject(certificate: &CertificateDer<'_>, name: &ServerName<'_>) 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
     use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
     use rustls::{ClientConnection, ServerConfig, ServerConnection};

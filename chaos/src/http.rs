@@ -95,7 +95,6 @@ pub(crate) fn escape(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
     use std::io::{BufRead, BufReader, Write};
     use std::net::TcpListener;
 

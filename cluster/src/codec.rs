@@ -83,7 +83,6 @@ impl io::Write for BoundedWriter {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::collections::BTreeMap;
 
     use serde::Deserialize;

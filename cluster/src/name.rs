@@ -109,7 +109,6 @@ impl fmt::Display for Epoch {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

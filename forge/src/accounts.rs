@@ -13,7 +13,6 @@ pub struct Account {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::super::testing::FakeForge;
     use super::super::{ForgeError, Kind};
     use super::*;

@@ -197,7 +197,6 @@ pub(crate) fn web_url(text: &str, allow_http: bool) -> Result<Url, AddressError>
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

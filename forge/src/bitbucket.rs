@@ -124,7 +124,6 @@ impl Forge for Bitbucket {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::super::testing::{FakeForge, login};
     use super::super::{Address, ClientOptions, Kind, Visibility, open};
 

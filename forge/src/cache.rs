@@ -111,7 +111,6 @@ impl fmt::Debug for ResponseCache {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use aeterna_access::token::Secret;
 
     use super::super::testing::FakeForge;

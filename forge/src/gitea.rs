@@ -264,7 +264,6 @@ impl Forge for Gitea {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::super::testing::FakeForge;
     use super::super::{Kind, Readers, Visibility};
 

@@ -274,7 +274,6 @@ impl Forge for Github {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::super::testing::FakeForge;
     use super::super::{Forge, ForgeError, Kind, Visibility};
 

@@ -244,7 +244,6 @@ impl Forge for Gitlab {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::super::testing::FakeForge;
     use super::super::{ForgeError, Kind, Visibility};
 

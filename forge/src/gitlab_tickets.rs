@@ -247,7 +247,6 @@ impl Tickets for GitlabTickets<'_> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::super::Kind;
     use super::super::testing::FakeForge;
 

@@ -424,7 +424,6 @@ fn failure(url: &str, error: &reqwest::Error) -> ForgeError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use reqwest::header::HeaderValue;
 
     use super::*;

@@ -132,7 +132,6 @@ pub(crate) fn total(headers: &HeaderMap, of_page: u64) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use reqwest::header::HeaderValue;
 
     use super::*;

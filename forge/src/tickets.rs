@@ -300,7 +300,6 @@ impl Tickets for Issues<'_> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::super::testing::FakeForge;
     use super::super::{Kind, Visibility};
     use super::*;

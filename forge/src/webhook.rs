@@ -290,7 +290,6 @@ fn system_hook_event(name: &str) -> Event {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     /// Example from GitHub's documentation on validating deliveries.

@@ -79,7 +79,6 @@ pub(crate) fn map_in_order<S, R: Send>(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;

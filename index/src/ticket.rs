@@ -282,7 +282,6 @@ fn between(low: &[u8], high: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -1,7 +1,5 @@
 //! Tests for grams and case folding, with properties that every text must have.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
 use std::collections::BTreeSet;
 
 use super::*;

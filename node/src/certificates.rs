@@ -168,7 +168,6 @@ impl Collector for Certificates {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use rcgen::{CertificateParams, KeyPair, date_time_ymd};
     use tokio_rustls::rustls::crypto::aws_lc_rs;
 

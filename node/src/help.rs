@@ -66,8 +66,6 @@ pub fn page(name: &str) -> Option<&'static Page> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use std::collections::BTreeSet;
     use std::fs;
     use std::path::Path;

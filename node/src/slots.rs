@@ -77,7 +77,6 @@ impl Drop for Released {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use tokio::sync::oneshot;
     use tokio::task::spawn_blocking;
 

@@ -62,7 +62,6 @@ fn classify(path: &Path) -> Option<ManagedFolder> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

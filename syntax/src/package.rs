@@ -262,7 +262,6 @@ fn nested(mut clauses: Vec<(u32, Vec<String>)>) -> Vec<(u32, Vec<String>)> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn holds(language: &str, (path, text): (&str, &str), wanted: &str) -> bool {

@@ -118,7 +118,6 @@ fn refused(what: &str, status: StatusCode, message: Option<String>) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::process::Command;
 
     use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};

@@ -164,8 +164,6 @@ impl TryFrom<String> for Prefix {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::prelude::*;
 
     use super::*;

@@ -168,8 +168,6 @@ impl fmt::Debug for SealingKeys {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use proptest::prelude::*;
 
     use super::*;

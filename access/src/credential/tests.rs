@@ -1,7 +1,5 @@
 //! Tests of the identity store, with several nodes that share its documents.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 

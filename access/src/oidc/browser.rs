@@ -97,8 +97,6 @@ impl Provider {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use std::collections::HashMap;
 
     use serde_json::json;

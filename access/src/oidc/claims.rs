@@ -122,8 +122,6 @@ fn checked(claim: &str, value: &Value) -> Result<String, TokenRefusal> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use serde_json::json;
 
     use super::super::testing::FakeProvider;

@@ -135,8 +135,6 @@ impl DeviceSignIn {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use serde_json::{Value, json};
 
     use super::super::testing::{DEVICE, FakeProvider, TOKENS};

@@ -148,8 +148,6 @@ fn failure(url: &Url, error: &reqwest::Error) -> ProviderError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use std::net::{Ipv4Addr, TcpListener};
 
     use super::super::testing::{DISCOVERY, FakeProvider, FixedResolver};

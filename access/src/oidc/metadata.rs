@@ -206,8 +206,6 @@ impl SigningKey {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use super::super::testing::{DISCOVERY, FakeProvider, KEYS, TestKey};
     use super::*;
 

@@ -172,8 +172,6 @@ impl Settings {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use super::*;
 
     fn problem(change: impl FnOnce(&mut Settings)) -> String {

@@ -1,7 +1,5 @@
 //! A fake provider on loopback with programmable responses. `access/tests/it/` uses a real one.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};

@@ -198,8 +198,6 @@ fn encode(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use serde_json::json;
 
     use super::super::testing::{DISCOVERY, FakeProvider, KEYS, TOKENS};

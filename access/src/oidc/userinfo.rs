@@ -43,8 +43,6 @@ impl Provider {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use std::collections::BTreeSet;
 
     use serde_json::json;

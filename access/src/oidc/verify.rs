@@ -114,8 +114,6 @@ fn refusal(error: ErrorKind) -> TokenRefusal {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use std::time::Duration;
 
     use jsonwebtoken::{Algorithm, EncodingKey, Header};

@@ -52,8 +52,6 @@ impl std::fmt::Debug for AdministratorToken {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use super::*;
 
     const TOKEN: &str = "0123456789abcdef0123456789abcdef";

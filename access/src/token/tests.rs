@@ -1,5 +1,3 @@
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
 use time::{Duration, macros::datetime};
 
 use super::*;

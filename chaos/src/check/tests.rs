@@ -1,5 +1,4 @@
 //! Tests the checks with correct and incorrect histories.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 use std::collections::BTreeMap;
 

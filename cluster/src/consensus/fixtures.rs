@@ -1,6 +1,5 @@
 //! Tests that messages and files of earlier versions can still be read. `tests/fixtures/v1` has one file for each
 //! message. These files are never changed: if a message gets a new form, a new file is added beside the old one.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;

@@ -125,7 +125,6 @@ fn connected_to(chitchat: &ChitchatSocket) -> anyhow::Result<(UdpSocket, SocketA
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn bad_cluster(version: ProtocolVersion) -> ChitchatEnvelope {

@@ -140,7 +140,6 @@ impl SeedRotation {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn addresses(ports: std::ops::Range<u16>) -> BTreeSet<SocketAddr> {

@@ -212,7 +212,6 @@ fn flag(value: &str) -> Option<bool> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn facts() -> Facts {

@@ -1,6 +1,5 @@
 //! Tests that the gossip of earlier versions can still be read. Their keys and values are in
 //! `tests/fixtures/v1/gossip-facts.json`, which is never changed. A new key gets a new file.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 

@@ -269,7 +269,6 @@ impl RunningClock {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     const INTERVAL: Duration = Duration::from_millis(500);

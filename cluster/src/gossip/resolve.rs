@@ -97,7 +97,6 @@ fn failed(error: impl std::fmt::Display) -> ResolveError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
     use hickory_resolver::proto::op::{Message, ResponseCode};

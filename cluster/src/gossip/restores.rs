@@ -56,7 +56,6 @@ pub(super) fn read(text: &str) -> Option<BTreeMap<ShardId, RestoreProgress>> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -406,7 +406,6 @@ fn nonce(counter: u64) -> Nonce {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     const NOW: u64 = 1_795_000_000_000;

@@ -126,7 +126,6 @@ async fn service(resolver: &dyn Resolve, name: &str) -> Result<BTreeSet<SocketAd
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

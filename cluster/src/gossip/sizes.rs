@@ -74,7 +74,6 @@ fn size_of(step: u32) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn round_trip(sizes: &BTreeMap<ShardId, u64>) -> BTreeMap<ShardId, u64> {

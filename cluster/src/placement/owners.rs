@@ -162,7 +162,6 @@ impl ShardLists {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use crate::name::NodeName;
     use crate::placement::{Input, Node, NodeState, Shard, rebalance_limited};
 

@@ -118,7 +118,6 @@ fn is_busy(state: HostedState) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::shard_map::{Assignment, Command};
 

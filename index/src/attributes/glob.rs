@@ -144,8 +144,6 @@ fn named_class(rest: &[u8]) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::Glob;
 
     fn matches(pattern: &str, path: &str) -> bool {

@@ -230,7 +230,6 @@ fn is_damaged_utf8(sample: &[u8], is_single_byte: bool) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     /// Returns the form of some bytes, and the text that is searched in their place.

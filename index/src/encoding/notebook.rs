@@ -100,7 +100,6 @@ fn push_lines(text: &mut String, lines: &str, rest: &str) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

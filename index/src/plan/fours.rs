@@ -106,7 +106,6 @@ fn one_character(class: &Class) -> Option<char> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use regex_syntax::parse;
 
     use super::*;

@@ -1,7 +1,5 @@
 //! Tests that a plan has the expected grams, and never excludes a text that its pattern matches.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
 use std::collections::HashSet;
 
 use proptest::prelude::*;

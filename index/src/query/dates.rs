@@ -243,8 +243,6 @@ pub(crate) fn day(seconds: i64) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use super::*;
 
     /// 2026-11-21 00:00:00 UTC, by `date -u -d`.

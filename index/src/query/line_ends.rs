@@ -73,7 +73,6 @@ fn without(class: &Class) -> Class {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use regex_automata::meta::Regex;
 
     use super::*;

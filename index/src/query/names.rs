@@ -180,8 +180,6 @@ fn nested_source(glob: &str, mut at_segment: bool, choices: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use super::*;
 
     fn path(glob: &str, path: &[u8]) -> bool {

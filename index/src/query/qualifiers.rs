@@ -138,8 +138,6 @@ pub(super) fn misspelled(name: &str) -> Vec<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     #[test]

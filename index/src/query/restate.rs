@@ -57,8 +57,6 @@ pub fn with_whole_words(input: &str, options: &ParseOptions<'_>) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::query::parse;
     use crate::query::regex::compile;

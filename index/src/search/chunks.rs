@@ -479,7 +479,6 @@ fn code_points(text: &[u8]) -> u32 {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     /// A one-line file can have a definition every few bytes. Scanning the line for each would take minutes.

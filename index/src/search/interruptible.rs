@@ -289,7 +289,6 @@ fn step(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::time::Duration;
 
     use aeterna_testkit::Random;

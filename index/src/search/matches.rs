@@ -88,8 +88,6 @@ impl Iterator for Matches<'_> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::search::budget::Budget;
     use crate::search::compile::compile_query;

@@ -128,7 +128,6 @@ impl Waiter {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::time::{Duration, Instant};
 
     use super::*;

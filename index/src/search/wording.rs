@@ -205,7 +205,6 @@ fn joined<'a>(words: &[usize], text: impl Fn(&usize) -> &'a str) -> Vec<Joined> 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::search::compile::compile_query;
 

@@ -177,7 +177,6 @@ impl Drop for Idle<'_> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::collections::HashSet;
     use std::thread::{self, ThreadId};
 

@@ -249,7 +249,6 @@ fn piece_end(content: &[u8], at: usize) -> (usize, bool) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::super::compression::decompress;
     use super::*;
 

@@ -229,7 +229,6 @@ impl Decoder {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::super::dictionary::{DICTIONARY_BYTES, Samples};
     use super::*;
 

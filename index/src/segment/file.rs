@@ -329,7 +329,6 @@ impl SectionFile {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn write(path: &Path) {

@@ -347,7 +347,6 @@ impl<'a> ListReader<'a> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::collections::BTreeSet;
 
     use proptest::prelude::*;

@@ -364,7 +364,6 @@ pub(super) fn of_documents_since(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn content(byte: u8) -> ContentId {

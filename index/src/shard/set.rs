@@ -318,7 +318,6 @@ pub(super) fn shard_name(number: u32) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

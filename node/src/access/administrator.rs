@@ -76,7 +76,6 @@ fn read(path: &Path) -> Result<AdministratorToken, AccessError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

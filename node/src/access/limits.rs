@@ -191,7 +191,6 @@ impl fmt::Display for Exceeded {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn limits(principal: (u64, u64), tenant: (u64, u64)) -> Limits {

@@ -153,7 +153,6 @@ fn group_roles(list: &str) -> Result<BTreeMap<String, BTreeSet<String>>, AccessE
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

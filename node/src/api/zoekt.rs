@@ -439,7 +439,6 @@ fn lines(chunk: &Chunk, context: usize) -> Vec<ZoektLine> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
     use super::*;
 
     fn position(offset: u64, line: u32, column: u32) -> Position {

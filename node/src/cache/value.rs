@@ -48,7 +48,6 @@ fn checksum(key: &Key, body: &[u8]) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::cache::Kind;
 

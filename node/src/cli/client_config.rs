@@ -64,8 +64,6 @@ pub fn remember(server: &str) -> Result<Option<PathBuf>, ClientConfigError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
 
     const DEFAULT_SERVER: &str = "http://127.0.0.1:8080";

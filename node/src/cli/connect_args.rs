@@ -103,7 +103,6 @@ pub enum ConnectCommand {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use aeterna_forge::Kind;
     use utoipa::PartialSchema;
 

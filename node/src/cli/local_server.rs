@@ -98,7 +98,6 @@ async fn send(method: Method, url: &str, limit: Duration) -> reqwest::Result<Res
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -137,8 +137,6 @@ fn short_flags(letters: &str, after_word: bool, search: &Command) -> Option<Kind
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
-
     use clap::Parser;
 
     use super::*;

@@ -387,8 +387,6 @@ async fn print_other_counts(client: &Client, query: &str, is_empty: bool) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use serde_json::json;
 
     use super::*;

@@ -136,8 +136,6 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Results<'_, T> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use serde_json::json;
 
     use super::*;

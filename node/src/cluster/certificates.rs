@@ -176,7 +176,6 @@ impl Parsed {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use aeterna_cluster::peers::{PeersConfig, system_clock};
     use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 

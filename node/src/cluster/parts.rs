@@ -40,7 +40,6 @@ fn spread_shards(map: &ShardMap, own: u32, count: usize) -> Vec<u32> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     use aeterna_cluster::name::ShardId;

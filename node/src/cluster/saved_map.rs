@@ -76,7 +76,6 @@ impl Cluster {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
     use std::collections::BTreeMap;
 
     use time::OffsetDateTime;

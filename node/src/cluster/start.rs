@@ -404,7 +404,6 @@ pub fn token(folder: &Path) -> Result<u64, StartError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -89,7 +89,6 @@ impl Setting for Connections {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -86,7 +86,6 @@ fn states(manager: &RepoManager, asked: Option<&[u32]>) -> Option<States> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::collections::{BTreeMap, HashSet};
     use std::sync::Arc;
     use std::time::Duration;

@@ -43,7 +43,6 @@ impl<'a> Filter<'a> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use aeterna_forge::Visibility;
 
     use super::*;

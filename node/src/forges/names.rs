@@ -79,7 +79,6 @@ impl<'a> Renamed<'a> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn names(all: &[(&str, &str)]) -> Names {

@@ -61,7 +61,6 @@ impl ClusterCursor {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -319,7 +319,6 @@ pub fn encoded(part: Message, for_caller: bool) -> Result<proto::SearchPart, Par
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

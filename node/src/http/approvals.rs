@@ -121,7 +121,6 @@ async fn finish(manager: &RepoManager, cluster: Option<&Cluster>) -> Result<(), 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
     use std::path::{Path, PathBuf};
 
     use aeterna_repo::catalog::{Decision, NewRequest};

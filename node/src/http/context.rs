@@ -112,7 +112,6 @@ pub fn panicked(_: Box<dyn Any + Send + 'static>) -> Response {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
     use super::*;
 
     fn headers(name: HeaderName, value: &str) -> HeaderMap {

@@ -287,7 +287,6 @@ pub async fn test(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use aeterna_access::token::Secret;
 
     use super::*;

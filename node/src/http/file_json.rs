@@ -81,7 +81,6 @@ impl Iterator for Unsent {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use aeterna_repo::TreeKind;
     use axum::body::to_bytes;
 

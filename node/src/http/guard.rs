@@ -88,7 +88,6 @@ fn is_cross_site(fetch_site: Option<&str>, origin: Option<&str>, host: &str) -> 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
     use super::*;
     use axum::http::HeaderValue;
 

@@ -229,7 +229,6 @@ pub async fn stop_by(peer: Option<Extension<Peer>>, stop: &Stop) -> Result<Statu
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -1,5 +1,4 @@
 //! Tests that hidden repositories leave no trace: responses equal those of a server without them.
-#![allow(clippy::unwrap_used)]
 
 use std::path::Path;
 use std::process::Command;

@@ -53,7 +53,6 @@ impl HttpBody for Counted {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::sync::Arc;
 
     use aeterna_access::Caller;

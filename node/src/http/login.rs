@@ -181,7 +181,6 @@ impl Renewals {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::sync::atomic::{AtomicU32, Ordering};
 
     use aeterna_access::{Caller, SignIn};

@@ -309,7 +309,6 @@ fn layered(routes: Router<Arc<AppState>>, state: Arc<AppState>) -> Router {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
     use super::*;
     use crate::cache::Cache;
     use axum::body::{Body, to_bytes};

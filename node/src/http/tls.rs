@@ -163,7 +163,6 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
     use super::*;
     use rcgen::{CertifiedKey as Generated, KeyPair, generate_simple_self_signed};
     use tokio::net::TcpListener;

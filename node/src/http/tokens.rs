@@ -296,7 +296,6 @@ pub async fn sign_out(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn exceeds(caller: &Caller, change: impl FnOnce(&mut TokenRequest)) -> bool {

@@ -168,7 +168,6 @@ impl Answer {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     fn group(title: &str, rows: &[(u32, &str)]) -> Group<std::vec::IntoIter<Row>> {

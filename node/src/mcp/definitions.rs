@@ -255,7 +255,6 @@ fn line_numbers(source: &Source, index: usize, context: u32) -> (BTreeSet<u32>, 
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

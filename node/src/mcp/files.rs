@@ -118,7 +118,6 @@ fn range(lines: Option<&str>, total: usize) -> Result<(usize, usize), Failure> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use aeterna_index::query::{ParseOptions, parse};
 
     use super::*;

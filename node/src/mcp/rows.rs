@@ -170,7 +170,6 @@ fn is_in(line: u32, Range { start, end }: &Range) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use serde_json::{Value, json};
 
     use super::*;

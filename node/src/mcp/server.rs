@@ -161,7 +161,6 @@ impl<A: Api> ServerHandler for Tools<A> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::future::pending;
 
     use super::*;

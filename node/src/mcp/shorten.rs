@@ -61,7 +61,6 @@ fn weights(result: &SearchResult) -> HashMap<u32, (usize, bool)> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use serde_json::json;
 
     use super::*;

@@ -163,7 +163,6 @@ async fn fetch(api: &impl Api, location: Location, language: Language) -> Result
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

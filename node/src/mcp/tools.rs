@@ -275,7 +275,6 @@ impl Arguments {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     /// Limit in tokens. The tool definitions are sent in every conversation, even if no tool is used.

@@ -245,7 +245,6 @@ impl<F: Fn(&str) -> Option<String>> Variables<F> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::config::KEYS;
 

@@ -137,7 +137,6 @@ async fn uncompressed(mut request: Request) -> Request {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

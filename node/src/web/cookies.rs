@@ -74,7 +74,6 @@ fn add(headers: &mut HeaderMap, cookie: Option<HeaderValue>) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

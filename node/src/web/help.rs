@@ -100,8 +100,6 @@ fn target(page: &Page, link: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use super::*;
     use crate::help::PAGES;
 

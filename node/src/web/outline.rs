@@ -53,7 +53,6 @@ pub fn of(language: Option<Language>, text: &[u8]) -> (Vec<Entry>, bool) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

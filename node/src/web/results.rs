@@ -195,7 +195,6 @@ fn about_page(page: &ForgePage) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use serde_json::json;
 
     use super::*;

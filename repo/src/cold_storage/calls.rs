@@ -524,7 +524,6 @@ pub(crate) fn reason(error: &object_store::Error) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -109,7 +109,6 @@ fn lacks_links(error: &std::io::Error) -> bool {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

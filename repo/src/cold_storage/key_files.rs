@@ -114,7 +114,6 @@ fn aws_key(text: &str, profile: &str) -> Option<AwsCredential> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[tokio::test]

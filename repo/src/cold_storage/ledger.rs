@@ -111,7 +111,6 @@ fn write(path: &Path, begun: &BTreeMap<String, PendingUpload>) -> std::io::Resul
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

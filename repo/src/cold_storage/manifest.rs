@@ -176,7 +176,6 @@ impl ColdManifest {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     const PLACE: ManifestScope = ManifestScope::Shard(3);

@@ -177,7 +177,6 @@ fn refused(error: object_store::Error) -> ColdError {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -314,7 +314,6 @@ pub(crate) fn remove_folder(path: &Path) -> Result<(), GitError> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

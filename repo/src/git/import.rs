@@ -121,7 +121,6 @@ fn quoted(path: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::path::Path;
     use std::time::Duration;
 

@@ -200,7 +200,6 @@ fn common_unique_lines(input: &InternedInput<&[u8]>) -> Vec<(usize, usize)> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::time::Duration;
 
     use aeterna_testkit::Random;

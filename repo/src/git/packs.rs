@@ -165,7 +165,6 @@ fn list_objects(index: &Path, hash: HashKind, into: &mut String) -> Result<(), G
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use std::sync::atomic::{AtomicBool, Ordering};
     use std::time::Duration;
 

@@ -145,7 +145,6 @@ pub(crate) fn committed_at(reader: &mut ObjectReader<'_>, mut id: ObjectId) -> O
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use gix::hash::{Kind, ObjectId};
 
     use super::*;

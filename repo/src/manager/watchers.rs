@@ -78,7 +78,6 @@ impl<T> Watchers<T> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

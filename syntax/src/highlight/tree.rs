@@ -110,7 +110,6 @@ fn collect_styles(
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::highlight::{colours, languages};
     use crate::languages::Language;

@@ -318,8 +318,6 @@ impl History {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-
     use aeterna_cluster::name::{Epoch, ShardId};
     use aeterna_cluster::shard_map::{Assignment, Command};
     use uuid::Uuid;

@@ -207,7 +207,6 @@ fn table(rows: &[(&Task, [Cost; 2])]) -> String {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]

@@ -1,7 +1,5 @@
 //! Tests of policies, and the callers and documents that they share.
 
-#![allow(clippy::unwrap_used, clippy::expect_used)]
-
 mod decisions;
 mod defaults;
 mod documents;

@@ -1,7 +1,5 @@
 //! Tests for extracting symbols again, merging small segments, and choosing the repositories that share contents.
 
-#![allow(clippy::unwrap_used)]
-
 use super::*;
 use crate::document::{
     ContentId, ContentReader, ContentSource, FileEntry, PathAttributes, ReadError, RepositoryInfo,

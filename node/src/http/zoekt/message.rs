@@ -147,7 +147,6 @@ fn flag(flag: i32) -> Query {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
     use aeterna_proto::zoekt::{
         And, Branch, BranchRepos, BranchesRepos, Language, Not, Regexp, RepoIds, RepoSet,
         Substring, Symbol,

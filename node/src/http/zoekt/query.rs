@@ -211,7 +211,6 @@ impl Pattern {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
     use aeterna_index::query;
 
     use super::super::parse::parse;

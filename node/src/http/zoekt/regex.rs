@@ -194,7 +194,6 @@ fn member(rest: &str, written: &mut String) -> usize {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, clippy::expect_used)]
     use super::*;
 
     #[test]

@@ -1,7 +1,5 @@
 //! Tests for the definitions in each language.
 
-#![allow(clippy::unwrap_used)]
-
 mod fixtures;
 mod hostile;
 mod patterns;

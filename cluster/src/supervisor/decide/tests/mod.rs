@@ -1,5 +1,4 @@
 //! Tests the leader's decisions in small clusters.
-#![allow(clippy::unwrap_used, clippy::expect_used)]
 
 mod balance;
 mod voters;
