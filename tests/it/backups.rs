@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use aeterna_testkit::services;
+
 use crate::harness::{Ran, run};
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -14,6 +16,9 @@ struct Backups(tempfile::TempDir);
 
 impl Backups {
     fn new() -> Self {
+        // The job finds both in `PATH`.
+        services::require(services::RCLONE);
+        services::require(services::RESTIC);
         let folder = tempfile::tempdir().unwrap();
         fs::create_dir(folder.path().join("bucket")).unwrap();
         fs::write(folder.path().join("bucket/cluster.json"), "{}").unwrap();
