@@ -7,9 +7,10 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 
-use crate::children;
+use crate::{children, paths};
 
 pub(crate) const AETERNA: &str = "aeterna";
+const BENCH: &str = "aeterna-bench";
 
 /// Selects the packages and features of all tests. Another selection would build some crates a second time. Fail points
 /// and known mistakes do nothing until a test turns them on.
@@ -129,6 +130,34 @@ pub(crate) fn tests(root: &Path, targets: &[&str]) -> Result<Artifacts> {
 /// Builds the server and its black-box tests, without optimisation, and returns the server.
 pub(crate) fn aeterna(root: &Path) -> Result<PathBuf> {
     run(as_tested(root, "build").args(["--bin", AETERNA, "--test", "it"]))?.program(AETERNA)
+}
+
+/// Builds an example, without optimisation, and returns it.
+pub fn example(root: &Path, name: &str) -> Result<PathBuf> {
+    run(as_tested(root, "build").args(["--example", name]))?.program(name)
+}
+
+/// Builds the benchmark, and returns it. The example is only there to select the variant of the tests.
+pub(crate) fn bench(root: &Path) -> Result<PathBuf> {
+    run(as_tested(root, "build").args(["--bin", BENCH, "--example", "navigation"]))?.program(BENCH)
+}
+
+/// Builds the release binary if none is given.
+pub fn release(given: Option<&Path>) -> Result<PathBuf> {
+    if let Some(path) = given {
+        return path.canonicalize().with_context(|| format!("{} is not there", path.display()));
+    }
+    let root = paths::workspace()?;
+    children::run(Command::new("cargo").current_dir(&root).args([
+        "build",
+        "--release",
+        "--package",
+        "aeterna-node",
+        "--bin",
+        "aeterna",
+    ]))?;
+    let target = std::env::var_os("CARGO_TARGET_DIR").map_or(root.join("target"), PathBuf::from);
+    Ok(target.join("release/aeterna"))
 }
 
 pub(crate) fn run_cargo(root: &Path, arguments: &[&str]) -> Result<Artifacts> {

@@ -21,7 +21,7 @@ static GROUPS: Mutex<Vec<Pid>> = Mutex::new(Vec::new());
 static INTERRUPTED: AtomicU8 = AtomicU8::new(0);
 
 /// Returns the signal that asked this program to stop, if any.
-pub(crate) fn interrupted() -> Option<u8> {
+pub fn interrupted() -> Option<u8> {
     match INTERRUPTED.load(Ordering::SeqCst) {
         0 => None,
         signal => Some(signal),
@@ -47,18 +47,18 @@ pub(crate) fn forward_signals() -> Result<()> {
 }
 
 /// Prints a section title, and starts timing the section.
-pub(crate) fn section(title: &str) -> Section {
+pub fn section(title: &str) -> Section {
     println!("\n== {title}");
     Section { title: title.to_owned(), started: Instant::now() }
 }
 
-pub(crate) struct Section {
+pub struct Section {
     title: String,
     started: Instant,
 }
 
 impl Section {
-    pub(crate) fn done(self) {
+    pub fn done(self) {
         println!("-- {}: {}", self.title, seconds(self.started.elapsed()));
     }
 }
@@ -74,7 +74,7 @@ pub(crate) fn seconds(duration: Duration) -> String {
 }
 
 /// Runs `command` with visible output, and fails unless it succeeds.
-pub(crate) fn run(command: &mut Command) -> Result<()> {
+pub fn run(command: &mut Command) -> Result<()> {
     let status = Running::start(command)?.wait()?;
     succeeded(command, status)
 }
@@ -94,11 +94,11 @@ pub(crate) fn run_by_line(command: &mut Command, mut line: impl FnMut(&str)) -> 
 }
 
 /// Returns the standard output of `command` as text; fails unless it succeeds.
-pub(crate) fn output(command: &mut Command) -> Result<String> {
+pub fn output(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8_lossy(&output_bytes(command)?).into_owned())
 }
 
-pub(crate) fn output_bytes(command: &mut Command) -> Result<Vec<u8>> {
+pub fn output_bytes(command: &mut Command) -> Result<Vec<u8>> {
     let output = any_output(command)?;
     let stderr = String::from_utf8_lossy(&output.stderr);
     succeeded(command, output.status).with_context(|| stderr.trim().to_owned())?;
@@ -106,12 +106,12 @@ pub(crate) fn output_bytes(command: &mut Command) -> Result<Vec<u8>> {
 }
 
 /// Returns the output of `command`, whether it succeeds or not.
-pub(crate) fn any_output(command: &mut Command) -> Result<Output> {
+pub fn any_output(command: &mut Command) -> Result<Output> {
     Running::start(command.stdout(Stdio::piped()).stderr(Stdio::piped()))?.wait_with_output()
 }
 
 /// Fails with the command line in the message, unless `status` is a success.
-pub(crate) fn succeeded(command: &Command, status: ExitStatus) -> Result<()> {
+pub fn succeeded(command: &Command, status: ExitStatus) -> Result<()> {
     if let Some(signal) = interrupted() {
         bail!("stopped by signal {signal}");
     }
@@ -133,7 +133,7 @@ fn describe(command: &Command) -> String {
 }
 
 /// A running child process, which is stopped when this is dropped.
-pub(crate) struct Running {
+pub struct Running {
     child: Child,
     group: Pid,
     ended: bool,
@@ -141,12 +141,12 @@ pub(crate) struct Running {
 
 impl Running {
     /// Starts `command` without standard input, in a separate process group.
-    pub(crate) fn start(command: &mut Command) -> Result<Self> {
+    pub fn start(command: &mut Command) -> Result<Self> {
         Self::spawn(command.stdin(Stdio::null()))
     }
 
     /// Starts `command` in a separate process group, and returns its standard input.
-    pub(crate) fn start_with_input(command: &mut Command) -> Result<(Self, ChildStdin)> {
+    pub fn start_with_input(command: &mut Command) -> Result<(Self, ChildStdin)> {
         let mut running = Self::spawn(command.stdin(Stdio::piped()))?;
         let input = running.child.stdin.take().context("a child without standard input")?;
         Ok((running, input))
@@ -170,7 +170,7 @@ impl Running {
         &mut self.child
     }
 
-    pub(crate) fn pid(&self) -> Pid {
+    pub fn pid(&self) -> Pid {
         self.group
     }
 
@@ -181,7 +181,7 @@ impl Running {
         Ok(self.ended)
     }
 
-    pub(crate) fn wait(mut self) -> Result<ExitStatus> {
+    pub fn wait(mut self) -> Result<ExitStatus> {
         self.wait_by_reference()
     }
 
@@ -204,7 +204,7 @@ impl Running {
     }
 
     /// Sends `signal` only to the child, and waits for at most `timeout` until it has exited. Then kills its group.
-    pub(crate) fn stop(&mut self, signal: Signal, timeout: Duration) -> Result<()> {
+    pub fn stop(&mut self, signal: Signal, timeout: Duration) -> Result<()> {
         if self.has_ended()? {
             return Ok(());
         }

@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 use nix::sys::signal::Signal;
 use nix::unistd::{Pid, Uid, User};
 
-use crate::bench::http::Client;
+use crate::http::Client;
 use crate::servers::{Folder, Server, as_account, start_http};
 use crate::tools::{CondaTool, DebianProgram};
 use crate::{children, tools};
@@ -27,7 +27,7 @@ const SQLITE: DebianProgram = DebianProgram {
 };
 
 /// A running server. Dropping it stops it and deletes its files.
-pub(crate) struct Gitea {
+pub struct Gitea {
     // Dropped first, because the server has to stop before its folder is deleted.
     server: Server,
     folder: Folder,
@@ -38,7 +38,7 @@ pub(crate) struct Gitea {
 
 impl Gitea {
     /// Starts an empty server.
-    pub(crate) fn start() -> Result<Self> {
+    pub fn start() -> Result<Self> {
         let program = tools::conda_tool(&GITEA)?;
         let [port] = free_ports::<1>()?;
         let mut gitea = Self {
@@ -97,7 +97,7 @@ impl Gitea {
 
     /// Duplicates the owner's repository `r0` in Gitea's database, as `r1`, `r2` and so on, until there are `count`.
     /// Creating a repository through the API takes a second.
-    pub(crate) fn multiply(&mut self, owner: &str, count: usize) -> Result<()> {
+    pub fn multiply(&mut self, owner: &str, count: usize) -> Result<()> {
         let sqlite = tools::debian_program(&SQLITE)?;
         self.server = Server::new("Gitea", Signal::SIGTERM);
         let mut statements = format!(
@@ -124,20 +124,20 @@ impl Gitea {
         self.run()
     }
 
-    pub(crate) fn address(&self) -> SocketAddr {
+    pub fn address(&self) -> SocketAddr {
         self.address
     }
 
     /// Returns the administrator's token. It must never be logged.
-    pub(crate) fn token(&self) -> &str {
+    pub fn token(&self) -> &str {
         &self.token
     }
 
-    pub(crate) fn client(&self) -> Client {
+    pub fn client(&self) -> Client {
         Client::new(self.address).with_authorization(format!("token {}", self.token))
     }
 
-    pub(crate) fn pid(&self) -> Result<Pid> {
+    pub fn pid(&self) -> Result<Pid> {
         self.server.pid()
     }
 }

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 
 /// Returns the root of the repository in which cargo runs this program. The path at compile time may be another clone,
-/// because clones can share a target folder.
-pub(crate) fn workspace() -> Result<PathBuf> {
+/// because clones can share a target folder. The packages that call this, `xtask/` and `benches/`, are both directly
+/// below the root.
+pub fn workspace() -> Result<PathBuf> {
     let xtask = env::var_os("CARGO_MANIFEST_DIR").context("run this as `cargo xtask`")?;
     let xtask = Path::new(&xtask);
     let root = xtask.parent().context("xtask's folder has no parent")?;
@@ -19,7 +20,7 @@ pub(crate) fn workspace() -> Result<PathBuf> {
 
 /// Returns the folder for files that are slow to create but safe to delete: installed tools, corpora, and indexes of
 /// the benchmark.
-pub(crate) fn cache() -> Result<PathBuf> {
+pub fn cache() -> Result<PathBuf> {
     if let Some(folder) = env::var_os("XDG_CACHE_HOME").filter(|folder| !folder.is_empty()) {
         return Ok(PathBuf::from(folder).join("aeterna"));
     }
@@ -27,7 +28,7 @@ pub(crate) fn cache() -> Result<PathBuf> {
     Ok(PathBuf::from(home).join(".cache/aeterna"))
 }
 
-pub(crate) fn program(name: &str) -> Option<PathBuf> {
+pub fn program(name: &str) -> Option<PathBuf> {
     let path = env::var_os("PATH")?;
     env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file())
 }

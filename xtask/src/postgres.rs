@@ -29,7 +29,7 @@ const START_DEADLINE: Duration = Duration::from_secs(60);
 const PORTS_TRIED: usize = 5;
 
 /// A running server. Dropping it stops it and deletes its files.
-pub(crate) struct Postgres {
+pub struct Postgres {
     // Dropped first, because the server has to stop before its folder is deleted.
     server: Server,
     folder: Folder,
@@ -44,7 +44,7 @@ pub(crate) struct Postgres {
 }
 
 impl Postgres {
-    pub(crate) fn start() -> Result<Self> {
+    pub fn start() -> Result<Self> {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST), None)
     }
 
@@ -120,15 +120,15 @@ impl Postgres {
         find_or_install().map(drop)
     }
 
-    pub(crate) fn address(&self) -> SocketAddr {
+    pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    pub(crate) fn pid(&self) -> Result<Pid> {
+    pub fn pid(&self) -> Result<Pid> {
         self.server.pid()
     }
 
-    pub(crate) fn data(&self) -> PathBuf {
+    pub fn data(&self) -> PathBuf {
         self.folder.join("data")
     }
 
@@ -141,7 +141,7 @@ impl Postgres {
         self.server.end(Signal::SIGQUIT)
     }
 
-    pub(crate) fn stop(&mut self) -> Result<()> {
+    pub fn stop(&mut self) -> Result<()> {
         self.server.end(Signal::SIGINT)
     }
 
@@ -157,7 +157,7 @@ impl Postgres {
     }
 
     /// Returns the superuser's URL with the password: pass it to test processes, but never log it.
-    pub(crate) fn url(&self) -> &str {
+    pub fn url(&self) -> &str {
         &self.url
     }
 
@@ -166,7 +166,7 @@ impl Postgres {
         (USER, &self.password)
     }
 
-    pub(crate) fn version(&self) -> &str {
+    pub fn version(&self) -> &str {
         &self.version
     }
 

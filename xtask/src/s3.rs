@@ -31,7 +31,7 @@ const STARTS_TRIED: usize = 3;
 const BUCKET: &str = "tests";
 
 /// A running server. Dropping it stops it and deletes its files.
-pub(crate) struct S3 {
+pub struct S3 {
     // Dropped first, because the server has to stop before its folder is deleted.
     server: Server,
     folder: Folder,
@@ -48,7 +48,7 @@ struct Keys {
 }
 
 impl S3 {
-    pub(crate) fn start() -> Result<Self> {
+    pub fn start() -> Result<Self> {
         Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST))
     }
 
@@ -70,7 +70,7 @@ impl S3 {
     }
 
     /// Returns the URL with key, secret and bucket: pass it to test processes, but never log it.
-    pub(crate) fn url(&self) -> String {
+    pub fn url(&self) -> String {
         let Keys { key, secret } = &self.keys;
         format!("http://{key}:{secret}@{}/{BUCKET}", self.endpoint())
     }
@@ -91,7 +91,7 @@ impl S3 {
         ]
     }
 
-    pub(crate) fn pid(&self) -> Result<Pid> {
+    pub fn pid(&self) -> Result<Pid> {
         self.server.pid()
     }
 
@@ -105,7 +105,7 @@ impl S3 {
         Ok(true)
     }
 
-    pub(crate) fn version(&self) -> String {
+    pub fn version(&self) -> String {
         format!("SeaweedFS {}", SEAWEEDFS.version)
     }
 

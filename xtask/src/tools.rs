@@ -17,16 +17,16 @@ static APT: Mutex<bool> = Mutex::new(false);
 /// Makes apt wait for an apt of another process, in seconds.
 const APT_LOCK_TIMEOUT: &str = "--option=DPkg::Lock::Timeout=300";
 
-pub(crate) struct DebianProgram {
+pub struct DebianProgram {
     /// Name of the program in `PATH`.
-    pub(crate) program: &'static str,
-    pub(crate) package: &'static str,
+    pub program: &'static str,
+    pub package: &'static str,
     /// Purpose, for the error message.
-    pub(crate) needed_for: &'static str,
+    pub needed_for: &'static str,
 }
 
 /// Returns the path of a program, and installs its package if possible.
-pub(crate) fn debian_program(wanted: &DebianProgram) -> Result<PathBuf> {
+pub fn debian_program(wanted: &DebianProgram) -> Result<PathBuf> {
     if let Some(file) = paths::program(wanted.program) {
         return Ok(file);
     }
@@ -37,7 +37,7 @@ pub(crate) fn debian_program(wanted: &DebianProgram) -> Result<PathBuf> {
 }
 
 /// Installs a Debian package if this process is root on a Debian system. Otherwise, the error contains the command.
-pub(crate) fn install_debian(package: &str, needed_for: &str) -> Result<()> {
+pub fn install_debian(package: &str, needed_for: &str) -> Result<()> {
     let by_hand = format!("sudo apt-get install {package}");
     if paths::program("apt-get").is_none() {
         bail!(

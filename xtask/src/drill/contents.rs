@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde_json::{Value, json};
 
-use crate::bench::cluster::world::World;
-use crate::bench::http::Client;
 use crate::children;
+use crate::cluster::world::World;
+use crate::http::Client;
 use crate::upgrade::repositories::{Repositories, eventually, search};
 
 /// Number of repositories that are added shortly before a store is destroyed.

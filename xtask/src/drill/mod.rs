@@ -18,7 +18,7 @@ use self::bucket::BucketBackups;
 use self::contents::Contents;
 use self::database::DatabaseBackups;
 use self::rehearsal::Rehearsal;
-use crate::bench::cluster::world::{Backing, Size, World};
+use crate::cluster::world::{Backing, Size, World};
 use crate::postgres::Postgres;
 use crate::s3::S3;
 use crate::servers::Folder;

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 
 use super::bucket::BucketBackups;
 use super::database::DatabaseBackups;
-use crate::bench::cluster::node::Node;
+use crate::cluster::node::Node;
 use crate::servers::as_account;
 use crate::{build, children, postgres};
 

@@ -12,8 +12,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-use crate::bench::engines::aeterna;
-use crate::{children, paths};
+use crate::{build, children, paths};
 
 use self::files::Files;
 use self::layout::Config;
@@ -36,7 +35,7 @@ pub(crate) struct Options {
 
 pub(crate) fn run(options: &Options) -> Result<()> {
     let root = paths::workspace()?;
-    let program = aeterna::binary(options.program.as_deref())?;
+    let program = build::release(options.program.as_deref())?;
     let mut files = Files::default();
     files.add(&program, "/usr/local/bin/aeterna")?;
     add_git(&mut files)?;

@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Map, Value, json};
 
-use crate::bench::corpus;
+use crate::git;
 
 /// Enough repositories for every node to have some.
 const COUNT: usize = 12;
@@ -34,7 +34,7 @@ impl Repositories {
             fs::create_dir_all(&tree)?;
             fs::write(tree.join("lib.rs"), format!("pub fn needle_{number}() {{}} // {WORD}\n"))?;
             let git_dir = tree.with_extension("git");
-            corpus::commit_tree(&tree, &git_dir)?;
+            git::commit_tree(&tree, &git_dir)?;
             for part in ["HEAD", "config", "refs", "objects"] {
                 read(&git_dir.join(part), &format!("acme/number{number}/{part}"), &mut files)?;
             }

@@ -11,9 +11,9 @@ use anyhow::{Context, Result, bail};
 use serde_json::json;
 
 use self::repositories::Repositories;
-use crate::bench::cluster::load::Rotation;
-use crate::bench::cluster::world::{Backing, Size, World};
-use crate::bench::http::Client;
+use crate::cluster::rotation::Rotation;
+use crate::cluster::world::{Backing, Size, World};
+use crate::http::Client;
 use crate::{children, paths};
 
 const LAST_RELEASE: &str = "3f5d5b6";

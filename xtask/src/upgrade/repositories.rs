@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde_json::{Value, json};
 
-use crate::bench::cluster::node::poll_pause;
-use crate::bench::cluster::spread::Part;
-use crate::bench::http::Client;
 use crate::children;
+use crate::cluster::node::poll_pause;
+use crate::cluster::world::Part;
+use crate::http::Client;
 
 /// Number of permanent repositories, which exist for the whole test. It is enough for every node to own some.
 const PERMANENT: usize = 12;

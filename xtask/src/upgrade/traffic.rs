@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Result, anyhow, bail};
 
 use super::repositories::{Repositories, eventually, search};
-use crate::bench::cluster::load::Rotation;
-use crate::bench::http::Client;
+use crate::cluster::rotation::Rotation;
+use crate::http::Client;
 
 const SEARCH_EVERY: Duration = Duration::from_millis(50);
 const ADD_EVERY: Duration = Duration::from_secs(2);

@@ -1,0 +1,87 @@
+//! Measures throughput with concurrent clients, each of which sends its next search as soon as it has an answer.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use aeterna_xtask::http::{Answer, Client};
+use anyhow::{Result, anyhow};
+
+use super::measure::{Distribution, to_f64};
+use super::patterns::Pattern;
+use super::results::Throughput;
+
+const CLIENTS: [usize; 3] = [1, 16, 128];
+const TIME: Duration = Duration::from_secs(10);
+/// Stack size of a client's thread, small because there are many.
+const STACK: usize = 512 << 10;
+
+/// Requests a first page from a server.
+pub(super) type Ask<'a> = &'a (dyn Fn(&Client, &Pattern) -> Result<Answer> + Sync);
+
+pub(super) fn measure(
+    engine: &str,
+    address: SocketAddr,
+    patterns: &[Pattern],
+    ask: Ask<'_>,
+) -> Result<Vec<Throughput>> {
+    let rows = CLIENTS.map(|clients| {
+        let (times, refused) = run_clients(clients, address, patterns, ask)?;
+        let times = Distribution::of(&times);
+        let per_second = to_f64(times.count as u64) / TIME.as_secs_f64();
+        println!(
+            "{engine}, {clients} clients: {per_second:.0} a second, p50 {:.1} ms, p99 {:.1} ms, {refused} refused",
+            times.p50, times.p99
+        );
+        Ok(Throughput { engine: engine.to_owned(), clients, per_second, refused, times })
+    });
+    rows.into_iter().collect()
+}
+
+/// Returns the times of all answers, and the number of refused searches.
+fn run_clients(
+    clients: usize,
+    address: SocketAddr,
+    patterns: &[Pattern],
+    ask: Ask<'_>,
+) -> Result<(Vec<Duration>, usize)> {
+    let end = Instant::now() + TIME;
+    let client = |number: usize| {
+        let client = Client::new(address);
+        let (mut times, mut refused) = (Vec::new(), 0);
+        // Each client starts at a different pattern.
+        let first = number * patterns.len() / clients;
+        for pattern in patterns.iter().cycle().skip(first) {
+            if Instant::now() >= end {
+                break;
+            }
+            let answer = ask(&client, pattern)?;
+            match answer.status {
+                200 => times.push(answer.elapsed),
+                _ => refused += 1,
+            }
+        }
+        Ok::<_, anyhow::Error>((times, refused))
+    };
+    let client = &client;
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..clients)
+            .map(|number| {
+                let thread = std::thread::Builder::new().stack_size(STACK);
+                thread.spawn_scoped(scope, move || client(number))
+            })
+            .collect::<Result<_, _>>()?;
+        let (mut all, mut refused) = (Vec::new(), 0);
+        for thread in threads {
+            let (times, others) = thread.join().map_err(|_| anyhow!("a client panicked"))??;
+            all.extend(times);
+            refused += others;
+        }
+        Ok((all, refused))
+    })
+}
+
+pub(super) fn of_zoekt(rows: &[Throughput]) -> BTreeMap<usize, &Throughput> {
+    let zoekt = rows.iter().filter(|row| row.engine == "Zoekt");
+    zoekt.map(|row| (row.clients, row)).collect()
+}

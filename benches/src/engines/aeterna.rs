@@ -1,0 +1,356 @@
+//! Runs `aeterna serve`, and sends requests to it over HTTP.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use aeterna_xtask::children::{self, Running};
+use aeterna_xtask::http::{self, Client};
+use aeterna_xtask::metrics::sum_of;
+use aeterna_xtask::processes::{self, ProcessState};
+use anyhow::{Context, Result, bail};
+use nix::sys::signal::Signal;
+use nix::unistd::Pid;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{Engine, Found, Matches, PAGE, Want};
+use crate::patterns::{Kind, Pattern};
+
+const START_DEADLINE: Duration = Duration::from_secs(60);
+const STOP_DEADLINE: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_millis(10);
+/// A server is idle if it uses less than a tenth of a processor for this long.
+pub(crate) const IDLE: Duration = Duration::from_secs(2);
+
+/// A running `aeterna serve`, which is stopped when this is dropped.
+pub(crate) struct Aeterna {
+    server: Running,
+    client: Client,
+    address: SocketAddr,
+    started: Instant,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// The text can be searched.
+    Text,
+    /// The symbols can be searched, too.
+    Symbols,
+}
+
+impl Aeterna {
+    /// Starts a server on `data`, which also indexes `repository` if one is given.
+    pub(crate) fn serve(binary: &Path, data: &Path, repository: Option<&Path>) -> Result<Self> {
+        Self::serve_with(binary, data, |command, _| {
+            if let Some(repository) = repository {
+                command.arg("--index").arg(repository);
+            }
+        })
+    }
+
+    pub(crate) fn serve_with(
+        binary: &Path,
+        data: &Path,
+        add: impl FnOnce(&mut Command, SocketAddr),
+    ) -> Result<Self> {
+        let address = aeterna_testkit::free_address()?;
+        let mut command = Command::new(binary);
+        command.args(["serve", "--listen", &address.to_string(), "--data"]).arg(data);
+        // Queries repeat, and must not be answered from the cache.
+        command.env("AETERNA_CACHE_BYTES", "0");
+        add(&mut command, address);
+        // The server writes its log to a file, as in production.
+        std::fs::create_dir_all(data)?;
+        let log = data.with_extension("log");
+        let errors = std::fs::File::create(&log)?;
+        let started = Instant::now();
+        let mut server = Running::start(command.stdout(Stdio::null()).stderr(errors))?;
+        http::wait_for_listener(&mut server, address, START_DEADLINE)
+            .with_context(|| format!("its log is {}", log.display()))?;
+        let client = Client::new(address);
+        // The server listens before it has opened its data, and reports that in `/readyz`.
+        while client.get("/readyz", &[])?.status != 200 {
+            if started.elapsed() > START_DEADLINE {
+                bail!("the server did not become ready; its log is {}", log.display());
+            }
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        Ok(Self { server, client, address, started })
+    }
+
+    pub(crate) fn pid(&self) -> Pid {
+        self.server.pid()
+    }
+
+    pub(crate) fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    pub(crate) fn started(&self) -> Instant {
+        self.started
+    }
+
+    pub(crate) fn state(&self) -> Result<ProcessState> {
+        processes::process_state(self.pid())
+    }
+
+    /// Stops the server with SIGTERM, so that all data is on disk.
+    pub(crate) fn stop(mut self) -> Result<()> {
+        self.server.stop(Signal::SIGTERM, STOP_DEADLINE)
+    }
+
+    /// Adds a repository without waiting until it is indexed.
+    pub(crate) fn add(&self, git_dir: &Path, name: &str) -> Result<()> {
+        let body = json!({"url": git_dir, "name": name});
+        self.client.post("/api/v1/repos", &body)?.json()?;
+        Ok(())
+    }
+
+    pub(crate) fn sync(&self, repository: &Value) -> Result<()> {
+        let id = repository["id"].as_str().context("a repository without an id")?;
+        self.client.post(&format!("/api/v1/repos/{id}/sync"), &json!({}))?.json()?;
+        Ok(())
+    }
+
+    /// Returns the indexing time in seconds from the server's metrics, excluding fetches; `None` if the metric is
+    /// missing.
+    pub(crate) fn indexing_seconds(&self) -> Result<Option<f64>> {
+        let answer = self.client.get("/metrics", &[])?;
+        Ok(sum_of("code_search_repo_indexing_duration_seconds_sum", &answer.body))
+    }
+
+    pub(crate) fn repositories(&self) -> Result<Vec<Value>> {
+        let mut all = Vec::new();
+        let mut cursor: Option<String> = None;
+        loop {
+            let mut query = vec![("limit", "1000")];
+            if let Some(cursor) = &cursor {
+                query.push(("cursor", cursor));
+            }
+            let page = self.client.get("/api/v1/repos", &query)?.json()?;
+            let entries = page["repositories"].as_array();
+            all.extend(entries.context("a list without `repositories`")?.iter().cloned());
+            match page["nextCursor"].as_str() {
+                Some(next) => cursor = Some(next.to_owned()),
+                None => return Ok(all),
+            }
+        }
+    }
+
+    /// Waits until `count` repositories have reached `stage`.
+    pub(crate) fn wait_until(&self, stage: Stage, count: usize, timeout: Duration) -> Result<()> {
+        let until = Instant::now() + timeout;
+        loop {
+            let asked = Instant::now();
+            let repositories = self.repositories()?;
+            let took = asked.elapsed();
+            if let Some(failed) = repositories.iter().find(|r| r["state"] == "error") {
+                bail!("indexing failed: {failed}");
+            }
+            let reached = repositories.iter().filter(|r| has_reached(r, stage)).count();
+            if reached >= count {
+                return Ok(());
+            }
+            if Instant::now() > until {
+                bail!("{reached} of {count} repositories are indexed after {timeout:?}");
+            }
+            if let Some(signal) = children::interrupted() {
+                bail!("stopped by signal {signal}");
+            }
+            // Listing thousands of repositories slows down their indexing.
+            std::thread::sleep(POLL.max(took * 20));
+        }
+    }
+
+    /// Waits until the server has merged and recompressed its segments, and has then been idle for [`IDLE`].
+    pub(crate) fn wait_until_idle(&self, timeout: Duration) -> Result<()> {
+        let until = Instant::now() + timeout;
+        let mut before = self.state()?.cpu;
+        while Instant::now() < until {
+            std::thread::sleep(IDLE);
+            let used = self.state()?.cpu;
+            if used - before < IDLE.as_secs_f64() / 10.0 {
+                return Ok(());
+            }
+            if let Some(signal) = children::interrupted() {
+                bail!("stopped by signal {signal}");
+            }
+            before = used;
+        }
+        bail!("the server is still busy {timeout:?} after the last repository was indexed")
+    }
+}
+
+fn has_reached(repository: &Value, stage: Stage) -> bool {
+    let ready = repository["state"] == "ready";
+    match stage {
+        Stage::Text => ready,
+        Stage::Symbols => ready && repository["symbols"] == "ready",
+    }
+}
+
+pub(crate) fn query(pattern: &Pattern, want: Want) -> String {
+    let content = match pattern.kind {
+        Kind::Literal => {
+            format!("\"{}\"", pattern.text.replace('\\', r"\\").replace('"', "\\\""))
+        }
+        Kind::Regex => format!("/{}/", pattern.text.replace('/', r"\/")),
+    };
+    match want {
+        Want::FirstPage => format!("case:yes content:{content}"),
+        Want::Every | Want::Counts => format!("case:yes count:all content:{content}"),
+    }
+}
+
+/// Searches over a separate connection, in one repository if `repository` is given.
+pub(crate) fn search(
+    client: &Client,
+    pattern: &Pattern,
+    want: Want,
+    repository: Option<&str>,
+) -> Result<http::Answer> {
+    let filter = repository.map_or(String::new(), |name| format!("repo:{name} "));
+    let query = filter + &query(pattern, want);
+    let page = PAGE.to_string();
+    let mut parameters = vec![("q", query.as_str())];
+    match want {
+        Want::FirstPage => parameters.extend([("pageSize", page.as_str()), ("context", "1")]),
+        Want::Every => {}
+        Want::Counts => parameters.push(("chunks", "false")),
+    }
+    client.get("/api/v1/search", &parameters)
+}
+
+#[derive(Debug, Default, PartialEq)]
+struct Files {
+    /// Numbers of matching lines, for files whose matches are all in the answer.
+    whole: Matches,
+    /// Files with more matches than an answer lists.
+    cut: Vec<String>,
+}
+
+/// Returns the files of an answer, which must be complete.
+fn files(answer: EveryMatch) -> Result<Files> {
+    if !answer.complete || answer.next_cursor.is_some() {
+        bail!("an answer with count:all is truncated: {}", answer.skipped);
+    }
+    let mut files = Files::default();
+    for result in answer.results {
+        let ranges = result.chunks.iter().flat_map(|chunk| &chunk.ranges);
+        let matches = ranges.clone().count() as u64;
+        let lines: BTreeSet<u64> = ranges.map(|range| range.start.line).collect();
+        if result.match_count == matches {
+            files.whole.insert(result.path, lines.len() as u64);
+        } else {
+            files.cut.push(result.path);
+        }
+    }
+    Ok(files)
+}
+
+/// Only the needed fields are deserialised, because an answer can have hundreds of megabytes.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct EveryMatch {
+    complete: bool,
+    next_cursor: Option<String>,
+    #[serde(default)]
+    skipped: Value,
+    results: Vec<FileMatch>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct FileMatch {
+    path: String,
+    match_count: u64,
+    #[serde(default)]
+    chunks: Vec<Chunk>,
+}
+
+#[derive(Deserialize)]
+struct Chunk {
+    ranges: Vec<Range>,
+}
+
+#[derive(Deserialize)]
+struct Range {
+    start: Position,
+}
+
+#[derive(Deserialize)]
+struct Position {
+    line: u64,
+}
+
+/// Returns the matching lines of every file in an answer, with a separate request for each truncated file.
+fn lines(client: &Client, pattern: &Pattern, answer: EveryMatch) -> Result<Matches> {
+    let Files { mut whole, cut } = files(answer)?;
+    for path in cut {
+        let file = super::escaped(&path).replace('/', r"\/");
+        let query = format!("{} path:/^{file}$/", query(pattern, Want::Every));
+        let parameters = [("q", query.as_str()), ("chunks", "false")];
+        let answer = client.get("/api/v1/search", &parameters)?.json()?;
+        let count = answer["stats"]["lineCount"]["value"].as_u64();
+        whole.insert(path, count.context("an answer without a count of lines")?);
+    }
+    Ok(whole)
+}
+
+impl Engine for Aeterna {
+    fn name(&self) -> &'static str {
+        "Aeterna"
+    }
+
+    fn wants(&self) -> &'static [Want] {
+        &[Want::FirstPage, Want::Every, Want::Counts]
+    }
+
+    fn search(&mut self, pattern: &Pattern, want: Want) -> Result<Found> {
+        let answer = search(&self.client, pattern, want, None)?;
+        let (client, pattern) = (self.client.clone(), pattern.clone());
+        let elapsed = answer.elapsed;
+        let matches = move || lines(&client, &pattern, answer.read()?);
+        Ok(Found { elapsed, matches: Box::new(matches) })
+    }
+
+    fn false_candidates(&mut self, pattern: &Pattern) -> Result<Option<u64>> {
+        let (query, page) = (query(pattern, Want::FirstPage), PAGE.to_string());
+        let parameters = [("q", &*query), ("pageSize", &*page), ("explain", "true")];
+        let answer = self.client.get("/api/v1/search", &parameters)?.json()?;
+        let read = answer["explain"]["verified"].as_u64();
+        let found = answer["stats"]["documentCount"]["value"].as_u64();
+        let (read, found) = read.zip(found).context("an answer without an explanation")?;
+        Ok(Some(read.saturating_sub(found)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn patterns_survive_the_query_language() {
+        let query =
+            |text: &str, kind| query(&Pattern { text: text.to_owned(), kind }, Want::FirstPage);
+        assert_eq!(query(r#"a\"b"#, Kind::Literal), r#"case:yes content:"a\\\"b""#);
+        assert_eq!(query("a/b", Kind::Regex), r"case:yes content:/a\/b/");
+    }
+
+    #[test]
+    fn lines_are_counted_once_and_cut_files_are_noticed() {
+        let at = |line| json!({"start": {"line": line}});
+        let answer = json!({"complete": true, "nextCursor": null, "skipped": [], "results": [
+            {"path": "a", "matchCount": 3,
+                "chunks": [{"ranges": [at(1), at(1)]}, {"ranges": [at(9)]}]},
+            {"path": "b", "matchCount": 2000, "chunks": [{"ranges": [at(1)]}]}]});
+        let expected =
+            Files { whole: Matches::from([("a".to_owned(), 2)]), cut: vec!["b".to_owned()] };
+        let files = |answer| files(serde_json::from_value(answer).unwrap());
+        assert_eq!(files(answer).unwrap(), expected);
+        assert!(files(json!({"complete": false, "results": []})).is_err());
+    }
+}

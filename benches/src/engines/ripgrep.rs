@@ -1,0 +1,74 @@
+//! ripgrep, which has no index and scans every file for every search.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Instant;
+
+use aeterna_xtask::children;
+use aeterna_xtask::tools::{self, DebianProgram};
+use anyhow::Result;
+
+use super::{Engine, Found, Want, parse_counts};
+use crate::patterns::{Kind, Pattern};
+
+/// Hidden and ignored files are searched, because the other engines index them. Binary files are skipped.
+const FLAGS: [&str; 7] = [
+    "--no-config",
+    "--no-ignore",
+    "--hidden",
+    "--case-sensitive",
+    "--no-messages",
+    "--count",
+    "--null",
+];
+
+pub(crate) struct Ripgrep {
+    program: PathBuf,
+    tree: PathBuf,
+}
+
+impl Ripgrep {
+    pub(crate) fn new(tree: &Path) -> Result<Self> {
+        let program = tools::debian_program(&DebianProgram {
+            program: "rg",
+            package: "ripgrep",
+            needed_for: "the benchmark",
+        })?;
+        Ok(Self { program, tree: tree.to_owned() })
+    }
+
+    pub(crate) fn version(&self) -> Result<String> {
+        children::output(Command::new(&self.program).arg("--version"))
+    }
+
+    pub(crate) fn command_line() -> String {
+        format!("rg {} -e PATTERN .", FLAGS.join(" "))
+    }
+}
+
+impl Engine for Ripgrep {
+    fn name(&self) -> &'static str {
+        "ripgrep"
+    }
+
+    fn wants(&self) -> &'static [Want] {
+        &[Want::Counts]
+    }
+
+    fn search(&mut self, pattern: &Pattern, _want: Want) -> Result<Found> {
+        let mut command = Command::new(&self.program);
+        command.current_dir(&self.tree).args(FLAGS);
+        if pattern.kind == Kind::Literal {
+            command.arg("--fixed-strings");
+        }
+        command.arg("-e").arg(&pattern.text).arg(".");
+        let started = Instant::now();
+        let output = children::any_output(&mut command)?;
+        let elapsed = started.elapsed();
+        // Exit code 1 means that nothing was found.
+        if output.status.code() != Some(1) {
+            children::succeeded(&command, output.status)?;
+        }
+        Ok(Found { elapsed, matches: Box::new(move || Ok(parse_counts(&output.stdout, 0, "./"))) })
+    }
+}

@@ -1,0 +1,286 @@
+//! Derives repositories from the corpus: new commits on top of it, and copies with different content.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::{BufWriter, Write};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::process::{ChildStdin, Command};
+
+use aeterna_testkit::Random;
+use aeterna_xtask::children::{self, Running};
+use aeterna_xtask::git::git;
+use anyhow::{Context, Result, bail};
+
+use super::corpus::Corpus;
+
+/// Limit on sampling attempts, so that a corpus without text causes an error instead of an endless loop.
+const MAX_TRIES: usize = 100_000;
+
+/// Copies a bare repository, to which new commits can then be pushed.
+pub(crate) fn clone_bare(git_dir: &Path, to: &Path) -> Result<()> {
+    if to.exists() {
+        fs::remove_dir_all(to)?;
+    }
+    children::output(
+        Command::new("git").args(["clone", "--quiet", "--bare"]).arg(git_dir).arg(to),
+    )?;
+    Ok(())
+}
+
+pub(super) fn init_bare(git_dir: &Path) -> Result<()> {
+    let arguments = ["init", "--quiet", "--bare", "--initial-branch=main"];
+    children::output(Command::new("git").args(arguments).arg(git_dir))?;
+    Ok(())
+}
+
+pub(super) fn commit_on_head(git_dir: &Path, message: &str) -> Result<FastImport> {
+    let branch = git(git_dir, &["symbolic-ref", "HEAD"])?.trim().to_owned();
+    let mut import = FastImport::start(git_dir)?;
+    import.commit(&branch, message, true)?;
+    Ok(import)
+}
+
+/// Adds a commit to `git_dir` that replaces the content of one file by a line.
+pub(crate) fn commit_line(git_dir: &Path, line: &str) -> Result<()> {
+    let mut import = commit_on_head(git_dir, line)?;
+    import.file(Path::new("benchmark.txt"), format!("{line}\n").as_bytes())?;
+    import.finish()
+}
+
+/// Adds a commit to `git_dir` that appends a line with `token` to `count` files, like a push.
+pub(crate) fn commit_changes(
+    corpus: &Corpus,
+    git_dir: &Path,
+    count: usize,
+    token: &str,
+    random: &mut Random,
+) -> Result<()> {
+    let mut import = commit_on_head(git_dir, token)?;
+    let mut changed = BTreeSet::new();
+    for _ in 0..MAX_TRIES {
+        if changed.len() == count {
+            return import.finish();
+        }
+        let file = random.choose(&corpus.files).context("an empty corpus")?;
+        let mut content = fs::read(corpus.tree.join(file))?;
+        // The file must not be skipped by any engine, so that all of them can find every change.
+        let skipped = content.len() > 100_000 || content.contains(&0) || content.is_empty();
+        if skipped || !changed.insert(file) {
+            continue;
+        }
+        content.extend_from_slice(format!("\n/* {token} */\n").as_bytes());
+        import.file(file, &content)?;
+    }
+    bail!("{} has fewer than {count} text files", corpus.name)
+}
+
+/// Creates a bare repository for each top-level folder of the corpus. Every file differs from the corpus and from all
+/// other copies.
+pub(crate) fn make_copy(corpus: &Corpus, number: usize, folder: &Path) -> Result<Vec<PathBuf>> {
+    made_once(folder, || import_copy(corpus, number, folder))
+}
+
+/// Creates a bare repository for each folder of the corpus that has files.
+pub(crate) fn make_folders(corpus: &Corpus, folder: &Path) -> Result<Vec<PathBuf>> {
+    let mut folders: BTreeMap<&Path, Vec<&Path>> = BTreeMap::new();
+    for file in &corpus.files {
+        folders.entry(file.parent().unwrap_or(Path::new(""))).or_default().push(file);
+    }
+    made_once(folder, || {
+        folders.iter().zip(1..).try_for_each(|((inside, files), number)| {
+            make_part(&corpus.tree, inside, files, &folder.join(format!("{number}.git")))
+        })
+    })
+}
+
+/// Returns the bare repositories in a folder, and creates them if they are missing.
+pub(super) fn made_once(folder: &Path, make: impl FnOnce() -> Result<()>) -> Result<Vec<PathBuf>> {
+    let done = folder.join("done");
+    if !done.is_file() {
+        if folder.exists() {
+            fs::remove_dir_all(folder)?;
+        }
+        fs::create_dir_all(folder)?;
+        make()?;
+        fs::write(&done, "")?;
+    }
+    let mut repositories: Vec<PathBuf> = fs::read_dir(folder)?
+        .map(|entry| entry.map(|entry| entry.path()))
+        .collect::<std::io::Result<_>>()?;
+    repositories.retain(|path| path.extension().is_some_and(|extension| extension == "git"));
+    repositories.sort();
+    Ok(repositories)
+}
+
+/// Creates one bare repository with the whole corpus, in which every file differs from the corpus.
+pub(crate) fn make_whole_copy(corpus: &Corpus, git_dir: &Path) -> Result<PathBuf> {
+    if git_dir.join("done").is_file() {
+        return Ok(git_dir.to_owned());
+    }
+    if git_dir.exists() {
+        fs::remove_dir_all(git_dir)?;
+    }
+    init_bare(git_dir)?;
+    let mut import = FastImport::start(git_dir)?;
+    import.commit("refs/heads/main", "copy", false)?;
+    for file in &corpus.files {
+        import.file(file, &copied(corpus, 0, file)?)?;
+    }
+    import.finish()?;
+    fs::write(git_dir.join("done"), "")?;
+    Ok(git_dir.to_owned())
+}
+
+/// Creates a bare repository with some files of a folder. Their paths are relative to `inside`.
+pub(crate) fn make_part(tree: &Path, inside: &Path, files: &[&Path], git_dir: &Path) -> Result<()> {
+    init_bare(git_dir)?;
+    let mut import = FastImport::start(git_dir)?;
+    import.commit("refs/heads/main", "part", false)?;
+    for file in files {
+        let path = tree.join(file);
+        let content = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        import.file(file.strip_prefix(inside).unwrap_or(file), &content)?;
+    }
+    import.finish()
+}
+
+/// Returns a file's content with a first line that makes it unique to this copy.
+fn copied(corpus: &Corpus, number: usize, file: &Path) -> Result<Vec<u8>> {
+    let mut content = format!("copy {number} of {}\n", file.display()).into_bytes();
+    let path = corpus.tree.join(file);
+    content.extend(fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?);
+    Ok(content)
+}
+
+fn import_copy(corpus: &Corpus, number: usize, folder: &Path) -> Result<()> {
+    let mut current: Option<(PathBuf, FastImport)> = None;
+    for file in &corpus.files {
+        let mut parts = file.components();
+        let first = parts.next().context("a file without a name")?;
+        let rest = parts.as_path();
+        let (top, inner) = if rest.as_os_str().is_empty() {
+            (Path::new("root"), file.as_path())
+        } else {
+            (Path::new(first.as_os_str()), rest)
+        };
+        let name = format!("{}-{number}.git", top.to_string_lossy().trim_start_matches('.'));
+        let git_dir = folder.join(name);
+        if current.as_ref().is_none_or(|(open, _)| *open != git_dir) {
+            if let Some((_, import)) = current.take() {
+                import.finish()?;
+            }
+            let exists = git_dir.is_dir();
+            if !exists {
+                init_bare(&git_dir)?;
+            }
+            let mut import = FastImport::start(&git_dir)?;
+            import.commit("refs/heads/main", "copy", exists)?;
+            current = Some((git_dir, import));
+        }
+        if let Some((_, import)) = &mut current {
+            import.file(inner, &copied(corpus, number, file)?)?;
+        }
+    }
+    match current {
+        Some((_, import)) => import.finish(),
+        None => Ok(()),
+    }
+}
+
+/// A running `git fast-import`, which writes one pack and no loose objects.
+pub(super) struct FastImport {
+    process: Running,
+    input: BufWriter<ChildStdin>,
+}
+
+impl FastImport {
+    pub(super) fn start(git_dir: &Path) -> Result<Self> {
+        let (process, input) = Running::start_with_input(
+            Command::new("git")
+                .arg("--git-dir")
+                .arg(git_dir)
+                .args(["-c", "pack.compression=1", "-c", "core.compression=1"])
+                .args(["fast-import", "--quiet", "--force"]),
+        )?;
+        Ok(Self { process, input: BufWriter::new(input) })
+    }
+
+    fn commit(&mut self, branch: &str, message: &str, onto_existing: bool) -> Result<()> {
+        self.commit_at(branch, message, "1767225600")?;
+        if onto_existing {
+            writeln!(self.input, "from {branch}^0")?;
+        }
+        Ok(())
+    }
+
+    /// Starts a commit whose parent is the branch's previous commit. `seconds` is its Unix time.
+    pub(super) fn commit_at(&mut self, branch: &str, message: &str, seconds: &str) -> Result<()> {
+        writeln!(self.input, "commit {branch}")?;
+        writeln!(self.input, "committer benchmark <benchmark@localhost> {seconds} +0000")?;
+        writeln!(self.input, "data {}\n{message}", message.len())?;
+        Ok(())
+    }
+
+    pub(super) fn file(&mut self, path: &Path, content: &[u8]) -> Result<()> {
+        write!(self.input, "M 100644 inline ")?;
+        self.input.write_all(&quoted(path))?;
+        writeln!(self.input, "\ndata {}", content.len())?;
+        self.input.write_all(content)?;
+        writeln!(self.input)?;
+        Ok(())
+    }
+
+    pub(super) fn finish(self) -> Result<()> {
+        let Self { process, input } = self;
+        drop(input.into_inner().context("cannot write to git fast-import")?);
+        let status = process.wait()?;
+        if !status.success() {
+            bail!("git fast-import failed: {status}");
+        }
+        Ok(())
+    }
+}
+
+/// Returns a path quoted like a C string, as `git fast-import` expects.
+fn quoted(path: &Path) -> Vec<u8> {
+    let mut quoted = vec![b'"'];
+    for byte in path.as_os_str().as_bytes() {
+        match byte {
+            b'"' | b'\\' => quoted.extend([b'\\', *byte]),
+            b'\n' => quoted.extend(b"\\n"),
+            _ => quoted.push(*byte),
+        }
+    }
+    quoted.push(b'"');
+    quoted
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_push_changes_the_asked_number_of_files() {
+        let folder = tempfile::tempdir().unwrap();
+        let (tree, git_dir) = (folder.path().join("tree"), folder.path().join("repo.git"));
+        fs::create_dir(&tree).unwrap();
+        let files: Vec<PathBuf> = (0..9).map(|n| PathBuf::from(format!("a \"{n}\"\\.c"))).collect();
+        init_bare(&git_dir).unwrap();
+        let mut import = FastImport::start(&git_dir).unwrap();
+        import.commit("refs/heads/main", "first", false).unwrap();
+        for file in &files {
+            fs::write(tree.join(file), "text\n").unwrap();
+            import.file(file, b"text\n").unwrap();
+        }
+        import.finish().unwrap();
+        let commit = git(&git_dir, &["rev-parse", "HEAD"]).unwrap();
+        let corpus =
+            Corpus { name: "c".into(), tree, git_dir: git_dir.clone(), commit, files, bytes: 45 };
+        commit_changes(&corpus, &git_dir, 5, "needle", &mut Random::new(1)).unwrap();
+        let found = git(&git_dir, &["grep", "-l", "needle", "HEAD"]).unwrap();
+        assert_eq!(found.lines().count(), 5);
+        let all = git(&git_dir, &["ls-tree", "-r", "--name-only", "HEAD"]).unwrap();
+        assert_eq!(all.lines().count(), 9);
+    }
+}

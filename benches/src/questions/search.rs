@@ -1,0 +1,143 @@
+//! Sends a question to the HTTP API, in one of the compared modes.
+
+use std::fmt;
+use std::time::Duration;
+
+use aeterna_xtask::http::{self, Client};
+use anyhow::{Context, Result};
+use serde::Deserialize;
+
+/// Status for a syntax error, which is expected when a question is parsed as an exact query.
+const BAD_REQUEST: u16 = 400;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    Exact,
+    AnyWord,
+    Default,
+    Question,
+}
+
+impl Mode {
+    pub(super) const ALL: [Self; 4] = [Self::Exact, Self::AnyWord, Self::Default, Self::Question];
+
+    fn query(self, repository: Option<&str>, question: &str) -> String {
+        let filter = repository.map(|name| format!("repo:{name}")).unwrap_or_default();
+        match self {
+            Self::Exact => format!("patterntype:exact {filter} {question}"),
+            Self::AnyWord => {
+                let words = question.split(|c: char| !c.is_alphanumeric() && c != '_');
+                let quoted: Vec<String> = words
+                    .filter(|word| !word.is_empty())
+                    .map(|word| format!("\"{word}\""))
+                    .collect();
+                format!("patterntype:exact {filter} ({})", quoted.join(" OR "))
+            }
+            Self::Default => format!("{filter} {question}"),
+            Self::Question => format!("patterntype:question {filter} {question}"),
+        }
+    }
+}
+
+impl fmt::Display for Mode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Exact => "as typed, `patterntype:exact`",
+            Self::AnyWord => "words joined by `OR`",
+            Self::Default => "as typed, `results` then `related`",
+            Self::Question => "`patterntype:question`",
+        })
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Status {
+    Complete,
+    Incomplete,
+    /// The server rejected the query.
+    Refused,
+}
+
+pub(super) struct Answer {
+    /// Distinct paths, best first.
+    pub(super) paths: Vec<String>,
+    pub(super) status: Status,
+    pub(super) elapsed: Duration,
+}
+
+#[derive(Deserialize)]
+struct Page {
+    complete: bool,
+    results: Vec<File>,
+    related: Option<Vec<File>>,
+}
+
+#[derive(Deserialize)]
+struct File {
+    path: String,
+}
+
+/// Returns the first page for a question about one repository, or about all.
+pub(super) fn ask(
+    client: &Client,
+    mode: Mode,
+    repository: Option<&str>,
+    question: &str,
+    page_size: usize,
+) -> Result<Answer> {
+    let (query, page_size) = (mode.query(repository, question), page_size.to_string());
+    let response = client.get("/api/v1/search", &[("q", &query), ("pageSize", &page_size)]);
+    response.and_then(|response| read(&response)).with_context(|| format!("cannot ask `{query}`"))
+}
+
+fn read(response: &http::Answer) -> Result<Answer> {
+    let elapsed = response.elapsed;
+    if response.status == BAD_REQUEST {
+        return Ok(Answer { paths: Vec::new(), status: Status::Refused, elapsed });
+    }
+    let page: Page = response.read()?;
+    let mut paths = Vec::new();
+    for file in page.results.into_iter().chain(page.related.into_iter().flatten()) {
+        if !paths.contains(&file.path) {
+            paths.push(file.path);
+        }
+    }
+    let status = if page.complete { Status::Complete } else { Status::Incomplete };
+    Ok(Answer { paths, status, elapsed })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn answer(status: u16, body: &Value) -> Result<Answer> {
+        read(&http::Answer { status, body: body.to_string().into(), elapsed: Duration::ZERO })
+    }
+
+    #[test]
+    fn related_files_follow_results_and_appear_once() {
+        let body = json!({"complete": true, "results": [{"path": "b"}],
+            "related": [{"path": "a"}, {"path": "b"}]});
+        let answer = answer(200, &body).unwrap();
+        assert_eq!(answer.paths, ["b", "a"]);
+        assert_eq!(answer.status, Status::Complete);
+    }
+
+    #[test]
+    fn refusals_are_counted_and_server_errors_stop_the_run() {
+        let incomplete = json!({"complete": false, "results": []});
+        assert_eq!(answer(200, &incomplete).unwrap().status, Status::Incomplete);
+        assert_eq!(answer(400, &json!({})).unwrap().status, Status::Refused);
+        assert!(answer(500, &incomplete).is_err());
+    }
+
+    #[test]
+    fn joined_words_lose_their_punctuation() {
+        assert_eq!(
+            Mode::AnyWord.query(Some("bench/mini.nvim"), "Picker:find() OR top_k"),
+            r#"patterntype:exact repo:bench/mini.nvim ("Picker" OR "find" OR "OR" OR "top_k")"#
+        );
+    }
+}

@@ -1,0 +1,129 @@
+//! `cargo xtask`: the tasks of contributors and CI, in one program that only needs cargo.
+//!
+//! `test` and `check` do not change the source tree, and `fix` does. `bench` measures and writes `docs/benchmarks.md`.
+//!
+//! The public modules serve the benchmark, which is a program of its own in `benches/`.
+
+mod azure;
+mod bench;
+mod browser;
+pub mod build;
+mod chaos;
+mod check;
+pub mod children;
+pub mod cluster;
+mod drill;
+pub mod git;
+pub mod gitea;
+pub mod http;
+mod image;
+mod kubernetes;
+pub mod metrics;
+mod npm;
+mod npm_server;
+mod openid;
+mod package;
+pub mod paths;
+mod pgbouncer;
+pub mod postgres;
+pub mod processes;
+mod prometheus;
+pub mod s3;
+mod secrets;
+mod servers;
+mod simulate;
+mod soak;
+mod stages;
+mod test;
+pub mod tools;
+mod upgrade;
+
+use std::process::ExitCode;
+
+use anyhow::Result;
+use clap::{Parser, Subcommand};
+
+/// Tasks for contributors and CI. Every command runs from any folder of the repository.
+#[derive(Parser)]
+#[command(name = "cargo xtask", bin_name = "cargo xtask", max_term_width = 100)]
+struct Arguments {
+    #[command(subcommand)]
+    command: Task,
+}
+
+#[derive(Subcommand)]
+enum Task {
+    /// Run the tests, with the servers that they need
+    Test(test::Options),
+    /// Run the slow checks: fuzzing, packages, long simulation and chaos, upgrade, drill, rustdoc
+    Soak(soak::Options),
+    /// Simulate a cluster and its faults in one thread, once for each seed
+    Simulate(simulate::Options),
+    /// Check format, lints, documentation, licences, links, scripts, fuzzing
+    Check(check::Options),
+    /// Format the code
+    Fix,
+    /// Measure this engine and its peers side by side, and write docs/benchmarks.md
+    #[command(disable_help_flag = true)]
+    Bench(bench::Options),
+    /// Inject faults into a cluster of real nodes, and check what its clients saw
+    Chaos(chaos::Options),
+    /// Replace the nodes of a cluster of the last release, one after another, while it is used
+    Upgrade(upgrade::Options),
+    /// Lose the database, the bucket or both of a cluster, and restore them from backups
+    Drill(drill::Options),
+    /// Make a container image of the server, without a container engine
+    Image(image::Options),
+    /// Make packages of the program: an archive, a Debian, an RPM and a Python package
+    Package(package::Options),
+    /// Install the Helm chart on a Kubernetes, and replace its pods under load
+    Kubernetes(kubernetes::Options),
+}
+
+/// Runs the task that the command line names.
+pub fn run() -> ExitCode {
+    let arguments = Arguments::parse();
+    exit_code_of(|| match arguments.command {
+        Task::Test(options) => test::run(&options),
+        Task::Soak(options) => soak::run(&options),
+        Task::Simulate(options) => simulate::run(&options),
+        Task::Check(options) => check::run(&options),
+        Task::Fix => check::fix(),
+        Task::Bench(options) => bench::run(&options),
+        Task::Chaos(options) => chaos::run(&options),
+        Task::Upgrade(options) => upgrade::run(&options),
+        Task::Drill(options) => drill::run(&options),
+        Task::Image(options) => image::run(&options),
+        Task::Package(options) => package::run(&options),
+        Task::Kubernetes(options) => kubernetes::run(&options),
+    })
+}
+
+/// Runs `task` while signals are forwarded to its children. Prints its error, and returns the program's exit code.
+pub fn exit_code_of(task: impl FnOnce() -> Result<()>) -> ExitCode {
+    match children::forward_signals().and_then(|()| task()) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("error: {error:#}");
+            match children::interrupted() {
+                // Shells use this exit code for a program that a signal ended.
+                Some(signal) => ExitCode::from(128 + signal),
+                None => ExitCode::FAILURE,
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_benchmark_gets_its_own_options() {
+        for words in [&["--help"][..], &["-h"], &["cluster", "--help"], &["--only", "index"], &[]] {
+            let parsed = Arguments::try_parse_from([&["xtask", "bench"][..], words].concat());
+            let Task::Bench(options) = parsed.unwrap().command else { panic!("another task") };
+            assert_eq!(options.arguments, words);
+        }
+    }
+}
