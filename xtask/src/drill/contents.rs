@@ -131,7 +131,7 @@ impl Contents {
     pub(super) fn check(&self, world: &World) -> Result<()> {
         self.search(world)?;
         let clients: Vec<Client> = world.running().map(|node| node.client().clone()).collect();
-        self.repositories.read_through(&clients, false)?;
+        self.repositories.read_through(&clients)?;
         let documents = documents(world)?;
         for (name, number) in &self.documents {
             if documents.get(name) != Some(number) {

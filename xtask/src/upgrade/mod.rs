@@ -16,7 +16,7 @@ use crate::cluster::world::{Backing, Size, World};
 use crate::http::Client;
 use crate::{children, paths};
 
-const LAST_RELEASE: &str = "3f5d5b6";
+const LAST_RELEASE: &str = "1fdfdb7";
 /// Gives every node some shards, and copies of other nodes' shards.
 const SIZE: Size = Size { nodes: 3, shards: 12, replicas: 2 };
 
@@ -136,11 +136,10 @@ impl Rehearsal<'_> {
     /// Reads and changes repositories through every node, and moves a shard between the releases.
     fn check(&self) -> Result<()> {
         let clients = self.clients();
-        let has_old = self.is_new.contains(&false);
-        self.repositories.read_through(&clients, has_old)?;
+        self.repositories.read_through(&clients)?;
         self.repositories.change_through(&clients)?;
         self.move_between_releases()?;
-        self.repositories.read_through(&clients, has_old)
+        self.repositories.read_through(&clients)
     }
 
     /// Moves a non-empty shard to a node that runs the other release, and back.

@@ -122,9 +122,8 @@ impl Repositories {
         clients.iter().try_for_each(|client| finds(client, &word_of(name), &wanted))
     }
 
-    /// Reads the permanent repositories through each node. `has_old` says whether there are nodes of the last release,
-    /// which answer 409 for a file until they have restored its mirror.
-    pub(crate) fn read_through(&self, clients: &[Client], has_old: bool) -> Result<()> {
+    /// Reads the permanent repositories through each node.
+    pub(crate) fn read_through(&self, clients: &[Client]) -> Result<()> {
         let wanted = self.permanent_files();
         for client in clients {
             // The copy of a shard may still lack a new repository, which the answer reports.
@@ -141,7 +140,7 @@ impl Repositories {
                 let path = format!("/api/v1/repos/{}/file", part.name.replace('/', "%2F"));
                 eventually(&format!("{LARGE} of {} cannot be read", part.name), || {
                     let answer = client.get(&path, &[("path", LARGE)])?;
-                    if answer.status == 503 || has_old && answer.status == 409 {
+                    if answer.status == 503 {
                         return Ok(false);
                     }
                     if answer.json()?["content"].as_str() != Some(&LARGE_LINE.repeat(LARGE_LINES)) {
